@@ -13,9 +13,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
+	"raftlab/bench/internal/testsupport/runtest"
 )
 
 // The tests in this file check the statistics against real measurements whose true result is known.
@@ -65,9 +65,9 @@ measure: {warmup: 100ms, duration: 500ms, repetitions: 6, profile-duration: 0s}
 		require.Equal(t, exitDone, code, stdout)
 		run := readRun(t, dir)
 
-		control := analysis.Summarize(run).Variants[2]
+		control := runtest.Summarize(run).Controls[0]
 		ratio := control.Ratio
-		require.Equal(t, results.RoleAA, control.Variant.Role)
+		require.Equal(t, results.RoleAA, run.Variant(control.Variant).Role)
 		require.Equal(t, 0.95, ratio.Confidence)
 		verdicts[control.Verdict]++
 		if ratio.ExcludesOne() {
@@ -76,7 +76,7 @@ measure: {warmup: 100ms, duration: 500ms, repetitions: 6, profile-duration: 0s}
 
 		var throughputs []string
 		for _, trial := range run.Trials {
-			if trial.Variant == control.Variant.ID || trial.Variant == control.Variant.BaselineID {
+			if trial.Variant == control.Variant || trial.Variant == control.Baseline {
 				throughputs = append(throughputs, fmt.Sprintf("%s %.0f", trial.Variant, trial.OpsPerS))
 			}
 		}

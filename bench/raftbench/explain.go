@@ -52,6 +52,7 @@ func applyExplain(e *experiment.Experiment) error {
 				f.Key, f.Value, given)
 		}
 	}
+	e.Kind = results.RunExplanation
 	e.Question = explain.Question
 	return e.Set("topology", cluster.Simulated)
 }

@@ -14,8 +14,9 @@ import (
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/load"
-	"raftlab/bench/internal/study/all"
+	"raftlab/bench/internal/testsupport/studytest"
 	"raftlab/internal/testutil"
 	"raftlab/kv/node"
 	"raftlab/kv/setting"
@@ -81,15 +82,15 @@ func skipUnlessExplainSoak(t *testing.T) {
 	}
 }
 
-// explainLoad runs a load with --explain, and returns its run directory, its output and its summary.
-func explainLoad(t *testing.T, flags ...string) (dir, stdout string, summary analysis.Summary) {
+// explainLoad runs a load with --explain, and returns its run directory, its output and its result.
+func explainLoad(t *testing.T, flags ...string) (dir, stdout string, result *judge.Result) {
 	t.Helper()
 	dir = newRunPath(t)
 	code, stdout, stderr := raftbench(t.Context(), append([]string{"run", "--explain", "--out", dir}, flags...)...)
 	require.Equal(t, exitDone, code, "%s%s", stdout, stderr)
-	summary = all.Summarize(readRun(t, dir))
-	require.Len(t, summary.Results, 1, stdout)
-	return dir, stdout, summary
+	answer := studytest.Report(readRun(t, dir)).Answer
+	require.Len(t, answer.Results, 1, stdout)
+	return dir, stdout, &answer.Results[0]
 }
 
 func TestExplainHasBottleneckForEachLimit(t *testing.T) {
@@ -124,18 +125,17 @@ func TestExplainFindsPlantedBottleneck(t *testing.T) {
 			if b.events != "" {
 				flags = append(flags, "--events", b.events)
 			}
-			dir, stdout, summary := explainLoad(t, flags...)
-			result := &summary.Results[0]
+			dir, stdout, result := explainLoad(t, flags...)
 
 			// The recommendation may be another one, since a strategy can avoid the limit altogether.
 			want := b.limit + "=" + b.relaxed
-			isFound := slices.ContainsFunc(result.Comparisons, func(c analysis.Comparison) bool {
+			isFound := slices.ContainsFunc(result.Comparisons(), func(c analysis.Comparison) bool {
 				return c.Name == want && c.ClearGain() != nil
 			})
 			require.True(t, isFound, "%s should be a clear gain:\n%s", want, stdout)
 			assert.Regexp(t, `settings +`+regexp.QuoteMeta(want), stdout)
-			require.NotEmpty(t, result.Remedy(), stdout)
-			checkRecommendation(t, dir, stdout, summary.Variant(result.Remedy()))
+			require.NotEmpty(t, result.Remedy, stdout)
+			checkRecommendation(t, dir, stdout, studytest.Report(readRun(t, dir)).Variant(result.Remedy))
 		})
 	}
 }
@@ -177,8 +177,8 @@ func TestExplainRarelyRecommendsWhatCannotHelp(t *testing.T) {
 	)
 	recommendations := 0
 	for seed := 1; seed <= runs; seed++ {
-		_, stdout, summary := explainLoad(t, strings.Fields(fmt.Sprint(flags, " --seed ", seed))...)
-		if summary.Results[0].Remedy() != "" {
+		_, stdout, result := explainLoad(t, strings.Fields(fmt.Sprint(flags, " --seed ", seed))...)
+		if result.Remedy != "" {
 			recommendations++
 			t.Log(stdout)
 			continue

@@ -149,7 +149,7 @@ func TestRateCurve(t *testing.T) {
 		t.Run(tt.file+tt.flags, func(t *testing.T) {
 			e, m, err := expandWith(t, tt.file, tt.flags)
 			require.NoError(t, err)
-			require.Equal(t, tt.isCurve, e.RateCurve)
+			require.Equal(t, tt.isCurve, e.Kind == results.RunRateCurve)
 			if !tt.isCurve {
 				return
 			}
@@ -158,6 +158,9 @@ func TestRateCurve(t *testing.T) {
 			assert.Equal(t, tt.trials, runner.Plan().Trials())
 			assert.Equal(t, tt.window, runner.Plan().Options.Duration)
 			run.Warnings = runner.Plan().Warnings
+			for _, v := range m.Variants {
+				run.Variants = append(run.Variants, v.Variant)
+			}
 			r := &report.Report{Run: run}
 			all.Analyze(r)
 			assert.Empty(t, r.Summary.Warnings, "a curve needs no confidence intervals")

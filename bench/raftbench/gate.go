@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 	"raftlab/internal/cli"
 )
@@ -58,6 +59,6 @@ func (f *runFlags) applyMaxRegression(e *experiment.Experiment) error {
 			stats.MinRepetitions, e.Measure.Repetitions)
 	}
 	e.CompareOnly(varied[0].key)
-	e.SkipAA = true
+	e.Kind = results.RunGate
 	return nil
 }

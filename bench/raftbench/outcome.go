@@ -1,6 +1,7 @@
 package raftbench
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 
@@ -29,7 +30,7 @@ func finish(dir string, run *results.Run, verify bool, runErr error) (*report.Re
 	if err != nil {
 		return r, err
 	}
-	return r, checkOutcome(run, verify)
+	return r, checkOutcome(cmp.Or(r, &report.Report{Run: run}), verify)
 }
 
 // checkViolations returns an error if any recorded trial has a consistency violation.
@@ -44,13 +45,13 @@ func checkViolations(run *results.Run) error {
 
 // checkOutcome returns an error unless a run that has ended normally achieved the purpose of its study.
 // With verify, it must also have checked a history.
-func checkOutcome(run *results.Run, verify bool) error {
-	trials := run.TrialsOf("", results.TrialMeasured)
+func checkOutcome(r *report.Report, verify bool) error {
+	trials := r.Run.TrialsOf("", results.TrialMeasured)
 	hasOperations := func(t *results.Trial) bool { return t.Operations > 0 }
 	hasHistory := func(t *results.Trial) bool { return t.Histories != nil && t.Histories.Keys > t.Histories.Inconclusive }
 	if verify && slices.ContainsFunc(trials, hasOperations) && !slices.ContainsFunc(trials, hasHistory) {
 		return study.Exitf(study.ExitInconclusive, "--verify could not check any history: the check timed out, "+
 			"or no operation used a sampled key; the report has the details")
 	}
-	return all.For(run).Outcome(run, new(all.Summarize(run)))
+	return all.For(r.Run).Outcome(r)
 }

@@ -11,12 +11,14 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/design"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/study/compare"
 	"raftlab/bench/internal/testsupport/clustertest"
 	"raftlab/bench/internal/testsupport/fakestore"
+	"raftlab/bench/internal/testsupport/runtest"
+	"raftlab/bench/internal/testsupport/studytest"
 	"raftlab/bench/target"
 )
 
@@ -54,7 +56,7 @@ func TestExitCodeOfTrials(t *testing.T) {
 		run := &results.Run{Trials: tt.trials, Variants: []results.Variant{
 			{ID: "v01", Role: results.RoleMeasured},
 		}}
-		assertExitCode(t, tt.want, checkOutcome(run, false), name)
+		assertExitCode(t, tt.want, checkOutcome(studytest.Report(run), false), name)
 	}
 }
 
@@ -69,19 +71,20 @@ func TestErrorsDuringAFaultAreNoFailure(t *testing.T) {
 			{rate: "100", metric: results.MetricAuto},
 			{rate: "0", metric: results.MetricP99},
 		} {
-			for _, isPlain := range []bool{true, false} {
+			for _, kind := range []results.RunKind{results.RunLoad, results.RunComparison} {
 				trial := fakeTrial("v01", 1, 1000)
 				trial.Errors = 500
 				trial.Response[results.AllOperations] = results.Latency{Count: 1500, P99Ns: results.FailedLatencyNs}
 				config := map[string]string{"events": events, "rate": load.rate}
 				run := &results.Run{
 					Complete:   true,
-					Experiment: results.ExperimentInfo{Plain: isPlain, Metric: load.metric, Repetitions: 1},
+					Experiment: results.ExperimentInfo{Metric: load.metric, Repetitions: 1},
 					Variants:   []results.Variant{{ID: "v01", Role: results.RoleMeasured, Config: config}},
 					Trials:     []results.Trial{trial},
 				}
-				assertExitCode(t, want, checkOutcome(run, false), config)
-				assertExitCode(t, want, compare.CheckMeasured(run, new(all.Summarize(run))), config)
+				runtest.Plan(run, design.Question{Kind: kind})
+				assertExitCode(t, want, checkOutcome(studytest.Report(run), false), config)
+				assertExitCode(t, want, compare.CheckMeasured(studytest.Report(run)), config)
 			}
 		}
 	}
@@ -96,7 +99,7 @@ func TestExitCodeOfVerify(t *testing.T) {
 			Variants: []results.Variant{{ID: "v01", Role: results.RoleMeasured}},
 			Trials:   []results.Trial{trial},
 		}
-		assertExitCode(t, want, checkOutcome(run, true), trial.Histories)
+		assertExitCode(t, want, checkOutcome(studytest.Report(run), true), trial.Histories)
 	}
 }
 
@@ -117,15 +120,14 @@ func TestExitCodeOfGate(t *testing.T) {
 			},
 			Variants: []results.Variant{
 				{ID: "v01", Role: results.RoleMeasured, Baseline: true, Params: map[string]string{"codec": "old"}},
-				{ID: "v02", Role: results.RoleMeasured, BaselineID: "v01", Params: map[string]string{"codec": "new"}},
+				{ID: "v02", Role: results.RoleMeasured, Params: map[string]string{"codec": "new"}},
 			},
 		}
 		for i := 1; i <= repetitions; i++ {
 			after := tt.after * (1 + tt.noise*float64(i%4-1))
 			run.Trials = append(run.Trials, fakeTrial("v01", i, tt.before), fakeTrial("v02", i, after))
 		}
-		_, err := finish("", run, false, nil)
-		assertExitCode(t, tt.want, err, name)
+		assertExitCode(t, tt.want, checkOutcome(studytest.Report(run), false), name)
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/study/all"
+	"raftlab/bench/internal/testsupport/studytest"
 	"raftlab/internal/testutil"
 )
 
@@ -39,7 +39,7 @@ func TestFlagsAdaptThePlainLoad(t *testing.T) {
 		require.NoError(t, cmd.ParseFlags(strings.Fields(c.args)))
 		e, m, err := f.expand(cmd, experiment.PlainLoad)
 		require.NoError(t, err, c.args)
-		assert.Equal(t, c.isPlain, e.Plain, c.args)
+		assert.Equal(t, c.isPlain, e.IsPlain(), c.args)
 		assert.Equal(t, c.duration, e.Measure.Duration, c.args)
 		assert.Equal(t, c.isPlain, e.Measure.Repetitions < 4, "%s: comparing the p99 takes four", c.args)
 		assert.Empty(t, m.Skipped, c.args)
@@ -60,7 +60,7 @@ func TestPlainLoadProfilesItsOnlyTrial(t *testing.T) {
 		run := readRun(t, out)
 		require.Len(t, run.Trials, 1)
 		assert.NotRegexp(t, "block|mutex", strings.Join(run.Trials[0].Profiles, " "))
-		assert.Positive(try, all.Summarize(run).Variants[0].Metrics["allocs/op"].Center)
+		assert.Positive(try, studytest.Report(run).Summary.Variants[0].Metrics["allocs/op"].Center)
 	})
 }
 

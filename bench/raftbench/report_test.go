@@ -40,7 +40,7 @@ func recordRun(t *testing.T, id string, throughputs map[string][]float64) string
 		}
 	}
 
-	data, err := json.Marshal(run)
+	data, err := json.Marshal(runtest.Planned(run))
 	require.NoError(t, err)
 	dir := t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(dir, results.RunFile), data, 0o600))
@@ -175,7 +175,7 @@ func TestControlCharactersOfARunAreNotPrinted(t *testing.T) {
 	other := recordRun(t, "aaaa", map[string][]float64{"old": {1000, 1001}})
 	for name, edit := range map[string]func(*results.Run){
 		"question": func(r *results.Run) { r.Experiment.Question = controls },
-		"baseline": func(r *results.Run) { r.Variants[0].BaselineID = controls },
+		"baseline": func(r *results.Run) { r.Design.Groups[0].Baseline = controls },
 		"problem": func(r *results.Run) {
 			for i := range r.Trials {
 				r.Trials[i].Downgrade(results.OutcomeFailed, controls)

@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/testsupport/runtest"
 	"raftlab/internal/testutil"
 )
 
@@ -41,6 +41,6 @@ func TestShortSlices(t *testing.T) {
 		logRatioSum += math.Log(trial.OpsPerS * trial.WindowS / float64(trial.Operations))
 	}
 	assert.InDelta(t, 0, logRatioSum, 1e-6, "the level of throughput must come from the long slices")
-	assert.True(t, analysis.Summarize(run).Results[0].Comparisons[0].Ratio.HasInterval())
+	assert.True(t, runtest.FirstResult(run).Comparisons()[0].Ratio.HasInterval())
 	requireNoProcesses(t)
 }

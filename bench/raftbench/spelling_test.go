@@ -2,6 +2,7 @@ package raftbench
 
 import (
 	"cmp"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -28,8 +29,12 @@ func (s spelling) meaning(t *testing.T) map[string]any {
 	e, m, err := f.expand(cmd, name)
 	require.NoError(t, err, s)
 	meaning := map[string]any{"study": all.For(f.newRun(cmd, name, e, m)), "question": e.Question, "measure": e.Measure}
+	for i, g := range m.Design.Groups {
+		g.Conditions = nil // they only name the group
+		meaning[fmt.Sprint("group ", i)] = g
+	}
 	for _, v := range m.Variants {
-		meaning[v.ID] = []any{v.Config, v.Settings.LoadConfig(), v.BaselineID}
+		meaning[v.ID] = []any{v.Config, v.Settings.LoadConfig()}
 	}
 	return meaning
 }

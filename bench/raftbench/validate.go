@@ -13,11 +13,10 @@ import (
 
 // checkEffect rejects flags that would have no effect on the run, or that the run needs and lacks.
 func (f *runFlags) checkEffect(m *experiment.Matrix) error {
-	var hasExternal, startsServer, hasComparison bool
+	var hasExternal, startsServer bool
 	for _, v := range m.Variants {
 		hasExternal = hasExternal || v.Settings.Cluster.Topology == cluster.External
 		startsServer = startsServer || v.Settings.StartsServer()
-		hasComparison = hasComparison || v.Role == results.RoleMeasured && v.BaselineID != ""
 	}
 
 	switch {
@@ -25,7 +24,7 @@ func (f *runFlags) checkEffect(m *experiment.Matrix) error {
 		return cli.Usagef("topology=external requires --endpoints")
 	case slices.Contains(m.Axes, results.ServerBinKey) && !startsServer:
 		return cli.Usagef("server-bin varies, but no variant starts a raftkv binary; use --set topology=multi-process")
-	case f.isGate() && !hasComparison:
+	case f.isGate() && !m.Design.Compares():
 		return cli.Usagef("--max-regression has nothing to compare; " +
 			"use --vary SETTING=A,B with values that have different effects")
 	}
@@ -35,7 +34,8 @@ func (f *runFlags) checkEffect(m *experiment.Matrix) error {
 // checkSimulated rejects a gate between real and virtual time, and profiles of a run without real time.
 func (f *runFlags) checkSimulated(measure *experiment.Measure, m *experiment.Matrix) error {
 	for _, v := range m.Measured() {
-		if baseline := m.Variant(v.BaselineID); baseline != nil && baseline.IsSimulated() != v.IsSimulated() {
+		baseline := m.Variant(m.Design.GroupOf(v.ID).Baseline)
+		if baseline != nil && baseline.IsSimulated() != v.IsSimulated() {
 			return cli.Usagef("--max-regression cannot compare topology=simulated with another topology, " +
 				"because their hardware differs; vary another setting first")
 		}

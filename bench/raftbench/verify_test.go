@@ -7,8 +7,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/testsupport/runtest"
 	"raftlab/internal/clienttest"
 	"raftlab/internal/testutil"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
@@ -63,7 +63,7 @@ measure: {warmup: 0s, duration: 100ms, repetitions: 3, profile-duration: 0s}
 
 		assert.Equal(try, results.OutcomeOK, run.Trials[1].Outcome)
 		assert.Equal(try, results.OutcomeOK, run.Trials[2].Outcome)
-		summary := analysis.Summarize(run).Variants[0]
+		summary := runtest.Summarize(run).Variants[0]
 		assert.False(try, summary.Failed)
 		assert.Equal(try, 2, summary.Trials)
 	})

@@ -25,29 +25,14 @@ type Attribution struct {
 	Fraction float64 `json:"fraction"`
 }
 
-// attribute explains the best variant's lead over the baseline. If the baseline is the best, it
-// explains the baseline's lead over the worst variant. It returns nil if there is no explanation.
-func (a *Analyzer) attribute(r *Result) *Attribution {
-	// Averages over a window cannot explain a single event, and with bytes/s the writes differ in
-	// size.
-	if r.Metric != results.MetricThroughput && !results.IsLatency(r.Metric) {
-		return nil
-	}
-	if r.Best != r.Baseline {
-		return a.attributeDifference(r.Metric, a.samples[r.Best], a.samples[r.Baseline])
-	}
-	worst := slices.IndexFunc(r.Comparisons, func(c Comparison) bool { return c.Verdict == stats.Worse })
-	if worst < 0 {
-		return nil
-	}
-	return a.attributeDifference(r.Metric, a.samples[r.Best], a.samples[r.Comparisons[worst].Variant])
-}
-
-// attributeDifference finds the stage in which the slower variant loses the most time: that of its
+// Attribute finds the stage in which the slower variant loses the most time: that of its
 // slowest 1% of requests if the metric is p99 or above, and otherwise that of all. It returns nil
 // unless these are significantly slower and that stage accounts for a tenth of it or more. If that
 // holds for both writes and gets, it explains those that lose more.
-func (a *Analyzer) attributeDifference(metric string, faster, slower *Samples) *Attribution {
+func Attribute(metric string, faster, slower *Samples) *Attribution {
+	if !results.IsThroughput(metric) && !results.IsLatency(metric) { // averages cannot explain a single event
+		return nil
+	}
 	m := results.MetricByKey(metric)
 	subset := AllRequests
 	if m.Quantile >= 1-results.SlowestShare {

@@ -84,7 +84,8 @@ func TestBenchstatAgrees(t *testing.T) {
 		for _, v := range run.Variants {
 			for unit, metric := range metricOfUnit {
 				key := unit + " " + v.Name
-				medians[key] = append(medians[key], stats.UpperMedian(analysis.New(run).Samples(v.ID).Values(metric)))
+				values := analysis.New(runtest.Planned(run)).Samples(v.ID).Values(metric)
+				medians[key] = append(medians[key], stats.UpperMedian(values))
 			}
 		}
 	}

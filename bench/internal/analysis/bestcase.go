@@ -32,7 +32,7 @@ func BestCaseRatios(metric string, v, baseline *Samples) []float64 {
 	}
 
 	isOverallLatency := results.IsLatency(metric) && results.MetricByKey(metric).Operation() == results.AllOperations
-	isOverallSpeed := isOverallLatency || slices.Contains(throughputMetrics, metric)
+	isOverallSpeed := isOverallLatency || results.IsThroughput(metric)
 	measured := divide(v.Values(metric), baseline.Values(metric))
 	ratios := sampleTable{}
 	for _, t := range slices.Concat(v.trials, v.emptyTrials) {
@@ -72,7 +72,7 @@ func (a *Analyzer) boundLoss(c Comparison, level float64) *Comparison {
 		bound.Warning = nil
 		bound.Ratio = stats.PairedRatio(ratios, slices.Repeat([]float64{1}, len(ratios)), level)
 		bound.Verdict = bound.Ratio.Verdict(Direction(c.Metric))
-		if bound.clearLoss() == nil {
+		if bound.ClearLoss() == nil {
 			continue
 		}
 		bound.MakeBound()
@@ -80,7 +80,7 @@ func (a *Analyzer) boundLoss(c Comparison, level float64) *Comparison {
 			return &bound
 		}
 		bound.Variant, bound.Baseline = c.Baseline, c.Variant
-		return new(bound.inverse(c.Name))
+		return new(bound.Inverse(c.Name))
 	}
 	return nil
 }

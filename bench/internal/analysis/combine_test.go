@@ -39,7 +39,7 @@ func duringSnapshots(trials ...requests) (*analysis.Samples, *analysis.VariantSu
 		t.Activity = []results.NodeActivity{{SnapshotsSent: []results.Span{{DurationNs: 10e9}}}}
 		t.SetSnapshotLatency(completions)
 	}
-	a := analysis.New(run)
+	a := analysis.New(runtest.Planned(run))
 	return a.Samples("v01"), &a.Summarize().Variants[0]
 }
 
@@ -76,7 +76,7 @@ func TestErrorsAreAMeanPerTrial(t *testing.T) {
 		for i, failed := range []int{first, 1, 1, 1000} {
 			runtest.SetErrors(&run.Trials[i], 1000, failed)
 		}
-		assert.Equal(t, want, analysis.Summarize(run).Variants[0].Metrics[results.MetricFailedOps].Center)
+		assert.Equal(t, want, runtest.Summarize(run).Variants[0].Metrics[results.MetricFailedOps].Center)
 	}
 }
 
@@ -112,7 +112,7 @@ func TestQuotientsAreSumsOverSums(t *testing.T) {
 		}}}
 	}
 
-	metrics := analysis.Summarize(run).Variants[0].Metrics
+	metrics := runtest.Summarize(run).Variants[0].Metrics
 	throughput := metrics[results.MetricThroughput].Center
 	batches := analysis.LeaderHistogram("commands_per_proposal")
 	for metric, want := range map[string]float64{
@@ -137,7 +137,7 @@ func TestThroughputOfATypeIsNotAboveAllTrials(t *testing.T) {
 		trial.Response["put"] = results.Latency{Count: 100 * seconds}
 		trial.Response["get"] = results.Latency{Count: trial.Operations - 100*seconds}
 	}
-	puts := analysis.Summarize(run).Variants[0].Metrics["put-ops/s"].Center
+	puts := runtest.Summarize(run).Variants[0].Metrics["put-ops/s"].Center
 	assert.LessOrEqual(t, puts, 100.0)
 	assert.Greater(t, puts, 90.0)
 }

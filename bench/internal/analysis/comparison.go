@@ -42,31 +42,9 @@ type Comparison struct {
 	// ByOperation compares each operation type of a mixed load, except the one that Metric covers.
 	ByOperation []Comparison `json:"by_operation,omitempty"`
 	// SideEffects compares what counts beside a default metric: the p99 latency of each operation type, and
-	// beside a catch-up also the throughput. It omits those that lack samples or equal loads.
+	// beside a catch-up or a downtime also the throughput. It omits those that lack samples or equal loads.
 	SideEffects []Comparison `json:"side_effects,omitempty"`
-
-	// Gate is the status of this row of a regression gate. It is empty in other comparisons.
-	Gate GateStatus `json:"gate,omitempty"`
-	// MaxLoss is the one-sided confidence bound that a gate compares with its limit: 0.02 is 2%. It
-	// is nil outside a gate, and if there are too few repetitions.
-	MaxLoss *float64 `json:"max_loss,omitempty"`
 }
-
-// GateStatus is the outcome of a regression gate, or of one of its rows.
-type GateStatus string
-
-// Outcomes of a regression gate.
-const (
-	// GatePassed means that a loss above the limit is ruled out under every load.
-	GatePassed GateStatus = "passed"
-	// GateRegression means that a variant is significantly worse than its baseline, or that it
-	// violated consistency.
-	GateRegression GateStatus = "regression"
-	// GateInconclusive means that a loss above the limit is neither shown nor ruled out.
-	GateInconclusive GateStatus = "inconclusive"
-	// GateNotCompared means that no baseline worked, so the run says nothing about the variants.
-	GateNotCompared GateStatus = "not compared"
-)
 
 // Geomean is the Load of the comparison that is the geometric mean over all loads.
 const Geomean = "geomean"
@@ -80,6 +58,9 @@ func (c *Comparison) MakeBound() {
 	c.IsBound = true
 	c.Ratio = stats.Estimate{Center: c.Ratio.Center, N: c.Ratio.N}
 }
+
+// OrBestCase returns BestCase if there is one, and otherwise c.
+func (c *Comparison) OrBestCase() *Comparison { return cmp.Or(c.BestCase, c) }
 
 // Significant reports whether the interval or the bound shows a difference.
 func (c *Comparison) Significant() bool { return c.IsBound || c.Ratio.Significant() }
@@ -95,16 +76,16 @@ func (c *Comparison) Matters() bool {
 
 // Improves reports whether the variant is significantly better than its baseline, and has no clear
 // loss in any operation type or tail.
-func (c *Comparison) Improves() bool { return c.Verdict == stats.Better && c.clearLoss() == nil }
+func (c *Comparison) Improves() bool { return c.Verdict == stats.Better && c.ClearLoss() == nil }
 
-// clearLoss returns c, or else the first of [Comparison.Secondary], if it shows a loss that matters.
+// ClearLoss returns c, or else the first of [Comparison.Secondary], if it shows a loss that matters.
 // It returns nil if none does.
-func (c *Comparison) clearLoss() *Comparison {
+func (c *Comparison) ClearLoss() *Comparison {
 	if c.Verdict == stats.Worse && c.Matters() {
 		return c
 	}
 	for _, other := range c.Secondary() {
-		if loss := other.clearLoss(); loss != nil {
+		if loss := other.ClearLoss(); loss != nil {
 			return loss
 		}
 	}
@@ -114,8 +95,8 @@ func (c *Comparison) clearLoss() *Comparison {
 // ClearGain returns c, or else the first of [Comparison.Secondary], if it shows a gain that matters.
 // It returns nil if none does.
 func (c *Comparison) ClearGain() *Comparison {
-	inverse := c.inverse(c.Name)
-	if loss := inverse.clearLoss(); loss != nil {
+	inverse := c.Inverse(c.Name)
+	if loss := inverse.ClearLoss(); loss != nil {
 		return c.By(loss.Metric)
 	}
 	return nil
@@ -123,8 +104,8 @@ func (c *Comparison) ClearGain() *Comparison {
 
 var opposites = map[stats.Verdict]stats.Verdict{stats.Better: stats.Worse, stats.Worse: stats.Better}
 
-// inverse returns the comparison of the baseline, which has the given name, with the variant.
-func (c *Comparison) inverse(name string) Comparison {
+// Inverse returns the comparison of the baseline, which has the given name, with the variant.
+func (c *Comparison) Inverse(name string) Comparison {
 	inverse := *c
 	inverse.Variant, inverse.Baseline = c.Baseline, c.Variant
 	inverse.Name = name
@@ -132,26 +113,26 @@ func (c *Comparison) inverse(name string) Comparison {
 	inverse.Verdict = cmp.Or(opposites[c.Verdict], c.Verdict)
 	inverse.ByOperation = nil
 	for _, op := range c.ByOperation {
-		inverse.ByOperation = append(inverse.ByOperation, op.inverse(name))
+		inverse.ByOperation = append(inverse.ByOperation, op.Inverse(name))
 	}
 	inverse.SideEffects = nil
 	for _, effect := range c.SideEffects {
-		inverse.SideEffects = append(inverse.SideEffects, effect.inverse(name))
+		inverse.SideEffects = append(inverse.SideEffects, effect.Inverse(name))
 	}
 	return inverse
 }
 
-// maxPossibleGain returns the largest improvement that the interval of a ratio allows, as a fraction.
-func maxPossibleGain(metric string, ratio stats.Estimate) float64 {
-	if Direction(metric) == stats.HigherIsBetter {
-		return ratio.Hi - 1
+// MaxPossibleGain returns the largest improvement that the interval allows, as a fraction: 0.25 is 25%.
+func (c *Comparison) MaxPossibleGain() float64 {
+	if Direction(c.Metric) == stats.HigherIsBetter {
+		return c.Ratio.Hi - 1
 	}
-	return 1 - ratio.Lo
+	return 1 - c.Ratio.Lo
 }
 
-// Speedup returns Ratio oriented so that higher is better. It is 0 for a variant that fails.
+// Speedup returns Ratio oriented so that higher is better. It is 0 if there is no ratio.
 func (c *Comparison) Speedup() float64 {
-	if Direction(c.Metric) == stats.HigherIsBetter || c.Problem != nil {
+	if c.Ratio.Center == 0 || Direction(c.Metric) == stats.HigherIsBetter {
 		return c.Ratio.Center
 	}
 	return 1 / c.Ratio.Center
@@ -160,14 +141,12 @@ func (c *Comparison) Speedup() float64 {
 // factor returns the size of the difference regardless of its direction. It is at least 1.
 func (c *Comparison) factor() float64 { return max(c.Ratio.Center, 1/c.Ratio.Center) }
 
-// isValid reports whether both sides have values that can be compared.
-func (c *Comparison) isValid() bool { return c.Problem == nil && c.Warning == nil }
+// IsValid reports whether both sides have values that can be compared.
+func (c *Comparison) IsValid() bool { return c.Problem == nil && c.Warning == nil }
 
-// SortComparisons puts problems first, then significant differences from large to small, then the
-// other intervals from narrow to wide, and finally comparisons without an interval.
-func SortComparisons(comparisons []Comparison) { slices.SortStableFunc(comparisons, orderComparisons) }
-
-func orderComparisons(a, b Comparison) int {
+// OrderComparisons puts problems first, then significant differences from large to small, then the
+// other intervals from narrow to wide, and finally comparisons without an interval. It suits [slices.SortFunc].
+func OrderComparisons(a, b Comparison) int {
 	sortKey := func(c *Comparison) (class int, size float64) {
 		switch {
 		case c.Problem != nil:
@@ -184,15 +163,11 @@ func orderComparisons(a, b Comparison) int {
 	return cmp.Or(cmp.Compare(classA, classB), cmp.Compare(sizeA, sizeB))
 }
 
-// compare compares variants with a baseline by a metric and, under a mixed load, by each operation
-// type. These intervals hold simultaneously. It also compares the tails, if they count. If ids includes
-// the baseline, it is skipped.
-func (a *Analyzer) compare(metric string, baseline *Samples, ids ...string) []Comparison {
-	return a.compareAt(a.Confidence, metric, baseline, ids)
-}
-
-// compareAt is like compare, with another confidence level.
-func (a *Analyzer) compareAt(level float64, metric string, baseline *Samples, ids []string) []Comparison {
+// Compare compares variants with a baseline by a metric and, under a mixed load, by each operation type. These
+// intervals hold simultaneously at the given confidence level. It also compares the side effects, if they
+// count. If ids includes the baseline, it is skipped.
+func (a *Analyzer) Compare(metric string, level float64, baselineID string, ids ...string) []Comparison {
+	baseline := a.samples[baselineID]
 	secondary := slices.DeleteFunc(a.OperationMetrics(&baseline.Variant), func(m string) bool { return m == metric })
 	level = stats.PerComparisonConfidence(level, 1+len(secondary))
 	comparisons := a.compareBy(metric, level, baseline, ids)
@@ -219,7 +194,7 @@ func (a *Analyzer) compareBy(metric string, level float64, baseline *Samples, id
 		}
 		c := Comparison{Variant: id, Baseline: baseline.Variant.ID, Name: v.Name, Metric: metric}
 		c.Load, _ = SplitSettings(a.Run.Experiment.Axes, &v.Variant, &baseline.Variant)
-		c.Problem = v.findProblem(metric, baseline)
+		c.Problem = v.FindProblem(metric, baseline)
 		if c.Problem == nil {
 			c.Warning = CheckComparable(metric, v, baseline)
 		}
@@ -227,7 +202,7 @@ func (a *Analyzer) compareBy(metric string, level float64, baseline *Samples, id
 			c.BestCase = a.boundLoss(c, stats.PerComparisonConfidence(level, len(ids)-1))
 		}
 		switch {
-		case c.isValid():
+		case c.IsValid():
 			valid = append(valid, v)
 		case c.Warning != nil, c.Problem.Kind == ProblemUnmeasured:
 			c.Verdict = stats.Inconclusive
@@ -237,7 +212,7 @@ func (a *Analyzer) compareBy(metric string, level float64, baseline *Samples, id
 
 	ratios := a.ratios(metric, level, baseline, valid)
 	for i := range comparisons {
-		if c := &comparisons[i]; c.isValid() {
+		if c := &comparisons[i]; c.IsValid() {
 			if c.Warning = a.checkControl(metric, a.samples[c.Variant], ratios[0]); c.Warning == nil {
 				c.Ratio = ratios[0]
 			}
@@ -256,18 +231,18 @@ const maxControlFactor = 1.5
 // clusters apart may have caused the result, however narrow its interval is. Only a
 // difference that exceeds anything that the control allows still stands.
 func (a *Analyzer) checkControl(metric string, v *Samples, ratio stats.Estimate) *results.Warning {
-	baseline := a.samples[cmp.Or(v.Variant.BaselineID, v.Variant.ID)]
-	if baseline == nil || ratio.Verdict(Direction(metric)) == stats.Inconclusive {
+	c := a.Run.Design.GroupOf(v.Variant.ID).Control
+	if c == nil || c.Variant == v.Variant.ID || ratio.Verdict(Direction(metric)) == stats.Inconclusive {
 		return nil
 	}
-	control := a.controlOf(baseline.Variant.ID)
-	if control == nil || control == v || control.IsCensored(metric) {
+	control := a.samples[c.Variant]
+	if control.IsCensored(metric) {
 		return nil
 	}
 	key := [2]string{control.Variant.ID, metric}
 	noise, isKnown := a.controlRatios[key]
 	if !isKnown {
-		noise = a.ratios(metric, confidence, baseline, []*Samples{control})[0]
+		noise = a.ratios(metric, confidence, a.samples[c.Original], []*Samples{control})[0]
 		a.controlRatios[key] = noise
 	}
 	if !noise.HasInterval() {
@@ -286,9 +261,9 @@ func (a *Analyzer) checkControl(metric string, v *Samples, ratio stats.Estimate)
 // of their ratios, which is more precise than any single load, and also returns that mean for each
 // repetition. The comparison is nil unless there are at least two rows, all valid and all
 // of the same change and metric.
-func (a *Analyzer) Geomean(rows []Comparison) (mean *Comparison, means []float64) {
+func (a *Analyzer) Geomean(rows []Comparison, level float64) (mean *Comparison, means []float64) {
 	incompatible := func(c Comparison) bool {
-		return c.Metric != rows[0].Metric || c.Name != rows[0].Name || !c.isValid() || c.IsBound
+		return c.Metric != rows[0].Metric || c.Name != rows[0].Name || !c.IsValid() || c.IsBound
 	}
 	if len(rows) < 2 || slices.ContainsFunc(rows, incompatible) {
 		return nil, nil
@@ -307,7 +282,7 @@ func (a *Analyzer) Geomean(rows []Comparison) (mean *Comparison, means []float64
 
 	combined := stats.GeometricMean(ratios)
 	mean = &Comparison{Load: Geomean, Name: rows[0].Name, Metric: rows[0].Metric}
-	mean.Ratio = combined.Interval(a.Confidence).WithCenter(center)
+	mean.Ratio = combined.Interval(level).WithCenter(center)
 	mean.Verdict = mean.Ratio.Verdict(Direction(mean.Metric))
 	return mean, combined.Trials
 }

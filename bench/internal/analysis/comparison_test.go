@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"pgregory.net/rapid"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
@@ -48,10 +50,10 @@ func drawRun(t *rapid.T) *results.Run {
 	axis := rapid.SampledFrom([]string{"batch-count", "clients"}).Draw(t, "axis")
 	variants := []results.Variant{
 		runtest.Baseline("v1", axis+"=1"),
-		runtest.WithRole(results.RoleAA, runtest.Variant("aa", axis+"=1", "v1")),
+		runtest.WithRole(results.RoleAA, runtest.Variant("aa", axis+"=1")),
 	}
 	for i := range rapid.IntRange(1, 3).Draw(t, "variants") {
-		variants = append(variants, runtest.Variant(fmt.Sprint("v", i+2), fmt.Sprint(axis, "=", i+2), "v1"))
+		variants = append(variants, runtest.Variant(fmt.Sprint("v", i+2), fmt.Sprint(axis, "=", i+2)))
 	}
 	run := runtest.New(variants, nil)
 	run.Experiment.Repetitions = rapid.IntRange(1, 13).Draw(t, "repetitions")
@@ -98,16 +100,18 @@ func drawRun(t *rapid.T) *results.Run {
 // of a report print the figures of the summary.
 func TestFiguresAgree(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		s := analysis.Summarize(drawRun(t))
-		var comparisons []analysis.Comparison
+		run := drawRun(t)
+		s := runtest.Summarize(run)
+		comparisons := slices.Clone(s.Controls)
 		for _, v := range s.Variants {
-			comparisons = append(append(comparisons, v.Comparison), v.ByOperation...)
 			if slowest := v.Breakdown(analysis.WritePath.Stages(), analysis.SlowestRequests); slowest != nil {
 				require.GreaterOrEqual(t, math.Round(slowest.TotalNs), v.Metrics[results.MetricP99].Center)
 			}
 		}
-		for _, r := range s.Results {
-			comparisons = append(comparisons, r.Comparisons...)
+		for _, r := range runtest.Decide(run).Results {
+			for _, c := range r.Comparisons() {
+				comparisons = append(append(comparisons, c), c.ByOperation...)
+			}
 		}
 		for _, curve := range s.Curves {
 			for _, p := range curve.Points {
@@ -137,10 +141,11 @@ func TestStallInOneTrial(t *testing.T) {
 		runtest.EditTrials(run, "v02", func(t *results.Trial) { setWrites(t, 10*time.Millisecond, 0, 0) })
 		setWrites(runtest.TrialsOf(run, "v02")[0], 10*time.Millisecond, 70*time.Millisecond, 300)
 
-		s := analysis.Summarize(run)
+		s := runtest.Summarize(run)
+		result := runtest.FirstResult(run)
 		v := s.Variant("v02")
-		assert.InEpsilon(t, 4, v.Ratio.Center, results.MaxBucketWidth)
-		assert.Equal(t, analysis.Inconclusive, s.Results[0].Kind)
+		assert.InEpsilon(t, 4, result.Row("v02").Comparison.Ratio.Center, results.MaxBucketWidth)
+		assert.Equal(t, judge.Inconclusive, result.Kind)
 		slowest := v.Breakdown(analysis.WritePath.Stages(), analysis.SlowestRequests)
 		require.NotNil(t, slowest)
 		assert.InEpsilon(t, 80e6, slowest.TotalNs, results.MaxBucketWidth)
@@ -153,7 +158,7 @@ func TestPercentileLiesWithinThoseOfTheTrials(t *testing.T) {
 	run := runtest.EditTrials(runtest.OneLoad(runtest.Quiet), "", func(t *results.Trial) {
 		setWrites(t, 200*time.Millisecond, 0, 0)
 	})
-	assert.InEpsilon(t, 200e6, analysis.Summarize(run).Variants[0].Metrics[results.MetricP50].Center, 0.001)
+	assert.InEpsilon(t, 200e6, runtest.Summarize(run).Variants[0].Metrics[results.MetricP50].Center, 0.001)
 }
 
 // The machine drifts by 10% between repetitions, and fresh clusters differ by 5%. One variant takes 1.3
@@ -210,7 +215,7 @@ func TestCoverageOfChanges(t *testing.T) {
 				for i := range tt.invalid {
 					run.Trials[i].Downgrade(results.OutcomeInvalid, "broken")
 				}
-				a := analysis.New(run)
+				a := analysis.New(runtest.Planned(run))
 				for metric, truth := range truths {
 					if ratio := a.RatioOf(metric, "v02", "v01"); ratio.Lo <= truth && truth <= ratio.Hi {
 						covered[metric]++
@@ -229,5 +234,49 @@ func TestCoverageOfChanges(t *testing.T) {
 				assert.InDelta(t, stats.Confidence, covered[results.MetricThroughput]/runs, 0.03)
 			}
 		})
+	}
+}
+
+// The mean over many loads is more precise than each of them.
+func TestGeomeanOverLoads(t *testing.T) {
+	a := analysis.New(runtest.Planned(runtest.SixLoads(nil)))
+	var loads []analysis.Comparison
+	for _, r := range judge.Decide(a).Results {
+		loads = append(loads, r.Comparisons()...)
+	}
+	require.Len(t, loads, 6)
+	mean, _ := a.Geomean(loads, stats.Confidence)
+	assert.Equal(t, analysis.Geomean, mean.Load)
+	assert.Equal(t, stats.Better, mean.Verdict)
+	assert.InDeltaSlice(t, []float64{1.149, 1.149}, []float64{mean.Ratio.Lo, mean.Ratio.Hi}, 0.003)
+	assert.Greater(t, loads[0].Ratio.Hi-loads[0].Ratio.Lo, 0.1)
+}
+
+// Failures come first, then significant gains and losses by size, then the other variants from the
+// narrowest interval to the widest.
+func TestOrderOfComparisons(t *testing.T) {
+	run := runtest.Comparison(runtest.Throughputs{
+		"x=a": runtest.Quiet,
+		"x=b": {1100, 900, 1050, 950, 1000, 1010},
+		"x=c": {1010, 990, 1005, 995, 1000, 1001},
+		"x=d": runtest.Scaled(1.1, runtest.Quiet),
+		"x=e": runtest.Scaled(0.7, runtest.Quiet),
+		"x=f": runtest.Scaled(0.2, runtest.Quiet),
+		"x=g": runtest.Quiet,
+	})
+	result := runtest.FirstResult(runtest.FailVariant(run, "v07", "too large"))
+
+	var order []string
+	for _, c := range slices.SortedStableFunc(slices.Values(result.Comparisons()), analysis.OrderComparisons) {
+		order = append(order, c.Name+" "+string(c.Verdict))
+	}
+	assert.Equal(t, []string{"x=g ", "x=f worse", "x=e worse", "x=d better", "x=c equivalent", "x=b inconclusive"}, order)
+}
+
+// The possible gain is the upper bound for throughput, and the lower bound for latency.
+func TestMaxPossibleGain(t *testing.T) {
+	for metric, want := range map[string]float64{"ops/s": 0.25, "p99-latency-ns": 0.1} {
+		c := analysis.Comparison{Metric: metric, Ratio: stats.Estimate{Lo: 0.9, Hi: 1.25, Confidence: stats.Confidence}}
+		assert.InDelta(t, want, c.MaxPossibleGain(), 1e-9, metric)
 	}
 }

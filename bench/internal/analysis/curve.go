@@ -49,8 +49,6 @@ type CurvePoint struct {
 	// Metrics holds the estimates by key. Their centers are those of [VariantSummary.Metrics], and
 	// most of their intervals come from [stats.Band]. It is empty for a variant that did not work.
 	Metrics map[string]stats.Estimate `json:"metrics"`
-	// IsGood repeats whether the [Advice] of the variant's group recommends it.
-	IsGood bool `json:"-"`
 }
 
 // Point returns the point of the variant with the given ID, or nil if it is not on the curve.
@@ -62,22 +60,14 @@ func (c *Curve) Point(id string) *CurvePoint {
 	return &c.Points[i]
 }
 
-// Covers reports whether all variants of a result lie on the curve.
-func (c *Curve) Covers(r *Result) bool {
-	return !slices.ContainsFunc(r.Variants, func(id string) bool { return c.Point(id) == nil })
+// Covers reports whether all variants with the given IDs lie on the curve.
+func (c *Curve) Covers(ids []string) bool {
+	return !slices.ContainsFunc(ids, func(id string) bool { return c.Point(id) == nil })
 }
 
-func variantsAt(points []CurvePoint) []string {
-	var ids []string
-	for _, p := range points {
-		ids = append(ids, p.Variant)
-	}
-	return ids
-}
-
-// findCurves returns a curve for each ordered setting and each combination of the other axes under
+// Curves returns a curve for each ordered setting and each combination of the other axes under
 // which the experiment gives that setting enough values.
-func (a *Analyzer) findCurves(groups []Result) []Curve {
+func (a *Analyzer) Curves() []Curve {
 	var curves []Curve
 	for _, axis := range a.Run.Experiment.Axes {
 		var lines [][]CurvePoint
@@ -94,7 +84,7 @@ func (a *Analyzer) findCurves(groups []Result) []Curve {
 		// The curves of a setting share a chart, so they need the same units.
 		perMB := slices.ContainsFunc(slices.Concat(lines...), a.hasLargeValues)
 		for _, points := range lines {
-			curves = append(curves, a.newCurve(axis, points, groups, perMB))
+			curves = append(curves, a.newCurve(axis, points, perMB))
 		}
 	}
 	return curves
@@ -106,30 +96,18 @@ func (a *Analyzer) hasLargeValues(p CurvePoint) bool {
 		v.Estimate(results.MetricBytesPerSecond).Center >= minLargeValue*v.Estimate(results.MetricThroughput).Center
 }
 
-// settingOf returns a variant's value of an axis, even if the variant leaves it at its default.
-func settingOf(v *results.Variant, axis string) string {
-	return cmp.Or(v.Params[axis], v.Setting(axis))
-}
-
 // differOnlyIn reports whether two variants agree on all axes but one.
 func (a *Analyzer) differOnlyIn(axis string, v, w *results.Variant) bool {
 	return !slices.ContainsFunc(a.Run.Experiment.Axes, func(other string) bool {
-		return other != axis && differIn(other, v, w)
+		return other != axis && v.DiffersIn(other, w)
 	})
-}
-
-// differIn reports whether two variants differ in an axis that at least one of them chooses. Otherwise
-// its values are derived from other axes.
-func differIn(axis string, v, w *results.Variant) bool {
-	isChosen := v.Params[axis] != "" || w.Params[axis] != ""
-	return isChosen && settingOf(v, axis) != settingOf(w, axis)
 }
 
 // sortedPoints sorts variants by their value of an axis. It returns nil if the setting has no order.
 func sortedPoints(axis string, variants []*results.Variant) []CurvePoint {
 	var points []CurvePoint
 	for _, v := range variants {
-		value := settingOf(v, axis)
+		value := v.ValueOf(axis)
 		if x, ok := parseOrdered(value); ok {
 			points = append(points, CurvePoint{Variant: v.ID, Value: value, X: x, Metrics: map[string]stats.Estimate{}})
 		}
@@ -181,7 +159,7 @@ func parseOrdered(value string) (x float64, ok bool) {
 }
 
 // newCurve estimates the metrics of the points.
-func (a *Analyzer) newCurve(axis string, points []CurvePoint, groups []Result, perMB bool) Curve {
+func (a *Analyzer) newCurve(axis string, points []CurvePoint, perMB bool) Curve {
 	c := Curve{Setting: axis, Conditions: map[string]string{}, Points: points}
 	var working []*Samples
 	for _, p := range points {
@@ -195,7 +173,10 @@ func (a *Analyzer) newCurve(axis string, points []CurvePoint, groups []Result, p
 
 	first := &a.samples[points[0].Variant].Variant
 	c.Simulated = first.IsSimulated()
-	primary := a.primaryMetric(first)
+	group := a.Run.Design.GroupOf(first.ID)
+	_, isCondition := group.Conditions[axis]
+	c.IsTuned = !isCondition && !results.IsWorkloadSetting(axis)
+	primary := a.PrimaryMetric(group)
 	c.Metrics = curveMetrics(primary, perMB)
 	if slices.Contains(AppendSettings, setting.NameOf(axis)) { // the appends need not be full
 		c.Metrics = slices.Insert(c.Metrics, 1, results.MetricEntriesPerAppend)
@@ -203,20 +184,7 @@ func (a *Analyzer) newCurve(axis string, points []CurvePoint, groups []Result, p
 	for _, metric := range c.Metrics {
 		c.setMetric(metric, working)
 	}
-	c.IsTuned = a.isTunable(axis)
-	if c.IsTuned {
-		group := &groups[slices.IndexFunc(groups, func(r Result) bool { return slices.Contains(r.Variants, first.ID) })]
-		for i := range c.Points {
-			c.Points[i].IsGood = group.Advice.IsGood(c.Points[i].Variant)
-		}
-	}
 	return c
-}
-
-// isTunable reports whether an axis is a setting that users choose, as opposed to a condition such
-// as the load.
-func (a *Analyzer) isTunable(axis string) bool {
-	return !a.groups.isCondition(axis) && !results.IsWorkloadSetting(axis)
 }
 
 // curveMetrics returns the primary metric, followed by throughput, p99 latency, the leader's CPU

@@ -13,7 +13,7 @@ import (
 
 func onlyCurve(t *testing.T, run *results.Run) analysis.Curve {
 	t.Helper()
-	curves := analysis.Summarize(run).Curves
+	curves := runtest.Summarize(run).Curves
 	require.Len(t, curves, 1)
 	return curves[0]
 }
@@ -50,7 +50,7 @@ func TestCurvesFollowTheOrderOfTheSetting(t *testing.T) {
 			byName[tt.setting+"="+value] = runtest.Quiet
 		}
 		var got []string
-		for _, c := range analysis.Summarize(runtest.Comparison(byName)).Curves {
+		for _, c := range runtest.Summarize(runtest.Comparison(byName)).Curves {
 			got = append(got, valuesOf(c)...)
 		}
 		assert.Equal(t, tt.want, got, "%s=%v", tt.setting, tt.values)
@@ -65,7 +65,7 @@ func TestEachCombinationOfOtherSettingsHasItsCurve(t *testing.T) {
 		}
 	}
 	run := runtest.Comparison(byName)
-	curves := analysis.Summarize(run).Curves
+	curves := runtest.Summarize(run).Curves
 	require.Len(t, curves, 2)
 	assert.Equal(t, map[string]string{"batching": "linger", "lanes": "split"}, curves[1].Conditions)
 	assert.Equal(t, []string{"1ms", "2ms", "4ms"}, valuesOf(curves[1]))
@@ -83,7 +83,7 @@ func TestCurveOfSmallRequestsShowsTheCostToLargeOnes(t *testing.T) {
 		trial.Response["small"] = results.Latency{Count: 1000, P99Ns: 1e6}
 		trial.Response["large"] = results.Latency{Count: 100, P50Ns: 1e8}
 	}
-	curves := analysis.Summarize(run).Curves
+	curves := runtest.Summarize(run).Curves
 	require.Len(t, curves, 1)
 	assert.InEpsilon(t, 1e8, curves[0].Points[0].Metrics[curves[0].Metrics[1]].Center, 0.01)
 }
@@ -95,13 +95,13 @@ func TestCurveThroughTheDefault(t *testing.T) {
 		variants := []results.Variant{runtest.Baseline("v00", "")}
 		for _, name := range names {
 			byID[name] = runtest.Quiet
-			variants = append(variants, runtest.Variant(name, name, "v00"))
+			variants = append(variants, runtest.Variant(name, name))
 		}
 		run := runtest.New(variants, byID)
 		for i := range run.Variants {
 			run.Variants[i].Config = map[string]string{"tick": "100ms", "codec": "zero-copy"}
 		}
-		return analysis.Summarize(run).Curves
+		return runtest.Summarize(run).Curves
 	}
 	assert.Empty(t, curvesOf("tick=1ms", "tick=1s", "codec=proto"))
 	curves := curvesOf("tick=1ms", "tick=1s", "tick=10ms", "codec=proto")
@@ -119,7 +119,7 @@ func TestLoadIsNotTuned(t *testing.T) {
 // A curve and the table of variants have the same value for a variant, even if an outlier moves its
 // mean.
 func TestCurvesHaveTheValuesOfTheirVariants(t *testing.T) {
-	summary := analysis.Summarize(runtest.Comparison(runtest.Throughputs{
+	summary := runtest.Summarize(runtest.Comparison(runtest.Throughputs{
 		"tick=1ms": {500, 505, 495, 100},
 		"tick=2ms": {1000, 1010, 990, 200},
 		"tick=4ms": {700, 705, 695, 140},

@@ -28,7 +28,7 @@ func (s *Samples) Estimate(metric string) stats.Estimate {
 
 	e := s.statistic(metric).Summary(confidence)
 	if e.HasInterval() && results.IsLatency(metric) && s.Variant.Rate() > 0 {
-		e = s.statistic(metric).Interval(confidence) // tooShort needs more than a range
+		e = s.statistic(metric).Interval(confidence) // TooShort needs more than a range
 	}
 	whole := cmp.Or(s.ruleOf(metric).ShareOf, metric)
 	if value, ok := s.anchored[whole]; ok && e.Center > 0 {
@@ -52,7 +52,7 @@ func (a *Analyzer) ratios(metric string, level float64, baseline *Samples, varia
 	ratios := a.estimateRatios(metric, level, baseline, variants)
 	for i, v := range variants {
 		// The values are anchored to one baseline, and a fit to another weighs the trials a little differently.
-		if ratios[i].N > 0 && slices.Contains(throughputMetrics, metric) {
+		if ratios[i].N > 0 && results.IsThroughput(metric) {
 			ratios[i] = ratios[i].WithCenter(v.Estimate(metric).Center / baseline.Estimate(metric).Center)
 		}
 	}
@@ -64,7 +64,7 @@ func (a *Analyzer) estimateRatios(
 	metric string, level float64, baseline *Samples, variants []*Samples,
 ) []stats.Estimate {
 	switch {
-	case a.IgnoresOutliers:
+	case a.ignoresOutliers:
 		level = stats.PerComparisonConfidence(level, len(variants))
 		var ratios []stats.Estimate
 		for _, v := range variants {
@@ -86,17 +86,19 @@ func pairedRatios(metric string, level float64, baseline *Samples, variants []*S
 	return stats.Intervals(ratios, level)
 }
 
-// throughputMetrics are the metrics that short slices measure.
-var throughputMetrics = []string{results.MetricThroughput, results.MetricBytesPerSecond}
-
 // anchorThroughputs serves the methods that estimate only ratios, which are those of short slices and
 // of gates. It sets the throughput of each variant of a group to the baseline's times its ratio.
-func (a *Analyzer) anchorThroughputs(baseline *Samples, others []*Samples) {
-	if !a.IgnoresOutliers && !isPooled(results.MetricThroughput, baseline) {
+func (a *Analyzer) anchorThroughputs(g *results.Group) {
+	working := a.Working(g)
+	if !g.Compares() || len(working) == 0 {
+		return
+	}
+	baseline := working[0]
+	if !a.ignoresOutliers && !isPooled(results.MetricThroughput, baseline) {
 		return
 	}
 	anchor := func(variants ...*Samples) {
-		for _, metric := range throughputMetrics {
+		for _, metric := range []string{results.MetricThroughput, results.MetricBytesPerSecond} {
 			for i, ratio := range a.estimateRatios(metric, confidence, baseline, variants) {
 				if ratio.N > 0 {
 					variants[i].anchored[metric] = baseline.Estimate(metric).Center * ratio.Center
@@ -104,14 +106,14 @@ func (a *Analyzer) anchorThroughputs(baseline *Samples, others []*Samples) {
 			}
 		}
 	}
-	anchor(others...)
-	if control := a.controlOf(baseline.Variant.ID); control != nil {
-		anchor(control)
+	anchor(working[1:]...)
+	if g.Control != nil && g.Control.Original == baseline.Variant.ID {
+		anchor(a.samples[g.Control.Variant])
 	}
 }
 
-// tooShort reports whether open-loop trials were too short to estimate a latency percentile.
-func (s *Samples) tooShort(metric string) bool {
+// TooShort reports whether open-loop trials were too short to estimate a latency percentile.
+func (s *Samples) TooShort(metric string) bool {
 	if s.Variant.Rate() <= 0 || !results.IsLatency(metric) {
 		return false
 	}

@@ -129,7 +129,7 @@ func TestPooledMaximum(t *testing.T) {
 		latency.MaxNs = 5e9
 		trial.Response = runtest.Overall(latency)
 
-		got := analysis.Summarize(run).Variants[0].Metrics["max-latency-ns"]
+		got := runtest.Summarize(run).Variants[0].Metrics["max-latency-ns"]
 		assert.Equal(t, stats.Estimate{Center: 5e9, N: 4}, got, "rate=%s", rate)
 	}
 }

@@ -1,7 +1,6 @@
 package analysis
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 
@@ -63,9 +62,9 @@ func (a *Analyzer) isTooSmall(axis string, v *results.Variant) bool {
 		!a.mayHaveCounted([]string{results.CounterPacedChunks}, v)
 }
 
-// unexercised returns what the load lacks to tell two variants apart, or nil if any of the settings
+// Unexercised returns what the load lacks to tell two variants apart, or nil if any of the settings
 // that differ may have had an effect.
-func (a *Analyzer) unexercised(id, twinID string) *Unexercised {
+func (a *Analyzer) Unexercised(id, twinID string) *Unexercised {
 	v := &a.samples[id].Variant
 	twin := &a.samples[twinID].Variant
 	if !a.samples[id].Worked() || !a.samples[twinID].Worked() || twin.Target() != results.TargetRaftkv {
@@ -75,7 +74,7 @@ func (a *Analyzer) unexercised(id, twinID string) *Unexercised {
 	evidence := a.Run.Experiment.Evidence
 	var found *Unexercised
 	for _, axis := range a.Run.Experiment.Axes {
-		if !differIn(axis, v, twin) {
+		if !v.DiffersIn(axis, twin) {
 			continue
 		}
 		if a.isTooSmall(axis, v) && a.isTooSmall(axis, twin) {
@@ -91,7 +90,7 @@ func (a *Analyzer) unexercised(id, twinID string) *Unexercised {
 	// An axis also acts through the defaults that are derived from it, as max-message-size does through
 	// chunk-size.
 	hasEffect := func(name string) bool {
-		isChecked := slices.Contains(a.Run.Experiment.Axes, name) && differIn(name, v, twin)
+		isChecked := slices.Contains(a.Run.Experiment.Axes, name) && v.DiffersIn(name, twin)
 		return !isChecked && v.Setting(name) != twin.Setting(name) && a.mayHaveCounted(evidence[name], v, twin)
 	}
 	if found == nil || slices.ContainsFunc(slices.Collect(maps.Keys(evidence)), hasEffect) {
@@ -104,65 +103,19 @@ func (a *Analyzer) unexercised(id, twinID string) *Unexercised {
 	return found
 }
 
-// pointsThrough returns the variants that differ from v at most in an axis, sorted by it.
-func (a *Analyzer) pointsThrough(axis string, v *results.Variant) []CurvePoint {
+// VariantsAlong returns the IDs of the variants that differ from the given one at most in an axis, in
+// ascending order of it. It leaves out a 0 that stands for "unlimited" or "automatic".
+func (a *Analyzer) VariantsAlong(axis, id string) []string {
 	aligned := slices.DeleteFunc(a.Run.MeasuredVariants(), func(other *results.Variant) bool {
-		return !a.differOnlyIn(axis, other, v)
+		return !a.differOnlyIn(axis, other, &a.samples[id].Variant)
 	})
-	return sortedPoints(axis, aligned)
-}
-
-// separateTwins leaves the first of any variants that the load cannot tell apart, so that no advice
-// rests on the noise between them. It describes the others in the result, and returns their IDs as
-// twins.
-func (a *Analyzer) separateTwins(r *Result, ids []string) (distinct, twins []string) {
-	for _, id := range ids {
-		var u *Unexercised
-		for _, earlier := range distinct {
-			u = cmp.Or(u, a.unexercised(earlier, id))
-		}
-		if u == nil {
-			distinct = append(distinct, id)
-			continue
-		}
-		twins = append(twins, id)
-		r.addUnexercised(u)
-		if u.Variants[0] == r.Baseline {
-			r.Comparisons = slices.DeleteFunc(r.Comparisons, func(c Comparison) bool { return c.Variant == id })
-		}
+	points := sortedPoints(axis, aligned)
+	if startsWithSpecialZero(points) {
+		points = points[1:]
 	}
-	return distinct, twins
-}
-
-// addUnexercised adds a twin to the entry of its variant and setting.
-func (r *Result) addUnexercised(u *Unexercised) {
-	for i := range r.Unexercised {
-		entry := &r.Unexercised[i]
-		if entry.Variants[0] == u.Variants[0] && entry.Setting == u.Setting && entry.IsTooSmall == u.IsTooSmall {
-			entry.Variants = append(entry.Variants, u.Variants[1])
-			return
-		}
+	var ids []string
+	for _, p := range points {
+		ids = append(ids, p.Variant)
 	}
-	r.Unexercised = append(r.Unexercised, *u)
-}
-
-// findLargeEnough marks the entries of Result.Unexercised that consist of the largest values of
-// their setting, if a smaller value was tried and no variant beats them.
-func (a *Analyzer) findLargeEnough(r *Result) {
-	for i := range r.Unexercised {
-		u := &r.Unexercised[i]
-		points := a.pointsThrough(u.Setting, &a.samples[u.Variants[0]].Variant)
-		if startsWithSpecialZero(points) {
-			points = points[1:]
-		}
-		numSmaller := len(points) - len(u.Variants)
-		if u.IsTooSmall || numSmaller <= 0 || r.Advice.Avoids(u.Variants[0]) {
-			continue
-		}
-		largest := variantsAt(points[numSmaller:])
-		if !slices.ContainsFunc(largest, func(id string) bool { return !slices.Contains(u.Variants, id) }) {
-			u.Variants = largest
-			u.IsLargeEnough = true
-		}
-	}
+	return ids
 }

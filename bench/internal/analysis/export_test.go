@@ -21,10 +21,10 @@ func PooledP99(trials []*results.Histogram, timeSeries [][]results.Point) (p99 s
 	}
 	s := New(run).Samples("v01")
 	s.timeSeries = timeSeries
-	return s.Estimate(results.MetricP99), s.tooShort(results.MetricP99)
+	return s.Estimate(results.MetricP99), s.TooShort(results.MetricP99)
 }
 
 // RatioOf compares one variant with another, without the rest of a summary.
 func (a *Analyzer) RatioOf(metric, id, baselineID string) stats.Estimate {
-	return a.compare(metric, a.samples[baselineID], id)[0].Ratio
+	return a.Compare(metric, confidence, baselineID, id)[0].Ratio
 }

@@ -35,26 +35,27 @@ func isReported(run *results.Run, v *results.Variant, m *results.Metric) bool {
 	return v.Reports(m) || m.Key == run.Experiment.Metric
 }
 
-// OperationMetrics returns the requested metric for each operation type of a mixed load. It
+// OperationMetrics returns the metric of a variant's goal for each operation type of a mixed load. It
 // returns nil for other loads.
 func (a *Analyzer) OperationMetrics(v *results.Variant) []string {
-	return v.PerOperationMetrics(a.RequestedMetric(v))
+	return v.PerOperationMetrics(a.goalOf(v).Metric)
 }
 
-// primaryMetric returns the metric by which a variant is judged. For a percentile under a mixed
-// load, it picks the slowest operation type: a p99 over all operations would miss a type that
+// PrimaryMetric returns the metric by which a group is judged, which is that of its goal. For a percentile
+// under a mixed load, it picks the slowest operation type: a p99 over all operations would miss a type that
 // makes up less than 1% of them. It considers only the types that the whole group has.
 //
 // Large values are mixed in to see what they do to the small requests. They are slower by design, and
 // too few for a high percentile, so they decide only if there is nothing else.
-func (a *Analyzer) primaryMetric(v *results.Variant) string {
-	metric := a.RequestedMetric(v)
+func (a *Analyzer) PrimaryMetric(g *results.Group) string {
+	metric := g.Goal.Metric
 	if !results.IsLatency(metric) {
 		return metric
 	}
-	candidates := slices.DeleteFunc(a.OperationMetrics(v), func(candidate string) bool {
+	variants := a.Run.VariantsOf(g)
+	candidates := slices.DeleteFunc(a.OperationMetrics(variants[0]), func(candidate string) bool {
 		lacksType := func(other *results.Variant) bool { return !other.Reports(results.MetricByKey(candidate)) }
-		return slices.ContainsFunc(a.groups.groupOf(v), lacksType)
+		return slices.ContainsFunc(variants, lacksType)
 	})
 	if small := slices.DeleteFunc(slices.Clone(candidates), results.IsOfLargeRequests); len(small) > 0 {
 		candidates = small
@@ -64,7 +65,7 @@ func (a *Analyzer) primaryMetric(v *results.Variant) string {
 	for _, candidate := range candidates {
 		// With the maximum, noise would decide between two types that are equally slow in one variant.
 		total := 0.0
-		for _, other := range a.groups.groupOf(v) {
+		for _, other := range variants {
 			total += a.samples[other.ID].statistic(candidate).Value
 		}
 		if total > slowest {
@@ -75,35 +76,25 @@ func (a *Analyzer) primaryMetric(v *results.Variant) string {
 	return metric
 }
 
-// ComparisonOf returns the comparison that covers exactly one operation type: c itself, or one of
+// ForOperation returns the comparison that covers exactly one operation type: c itself, or one of
 // ByOperation. It returns nil if there is none.
-func (c *Comparison) ComparisonOf(op string) *Comparison {
+func (c *Comparison) ForOperation(op string) *Comparison {
 	if c.Metric != "" && results.MetricByKey(c.Metric).Operation() == op {
 		return c
 	}
 	for i := range c.ByOperation {
-		if found := c.ByOperation[i].ComparisonOf(op); found != nil {
+		if found := c.ByOperation[i].ForOperation(op); found != nil {
 			return found
 		}
 	}
 	return nil
 }
 
-// HiddenDifferences returns the differences in single operation types and tails that matter and
-// that the primary metric hides or understates. The largest comes first.
-func (r *Result) HiddenDifferences() []Comparison {
-	if r.Kind == LoadSweep { // latency is expected to grow with the load
-		return nil
-	}
-	var differences []Comparison
-	for _, overall := range r.Comparisons {
-		for _, op := range overall.Secondary() {
-			expected := op.Verdict == overall.Verdict && op.factor() < 2*overall.factor()
-			if op.Matters() && !expected {
-				differences = append(differences, op)
-			}
-		}
-	}
-	SortComparisons(differences)
-	return differences
+// HiddenDifferences returns the differences in single operation types and side effects that matter, and that
+// c hides or understates.
+func (c *Comparison) HiddenDifferences() []Comparison {
+	return slices.DeleteFunc(c.Secondary(), func(other Comparison) bool {
+		isExpected := other.Verdict == c.Verdict && other.factor() < 2*c.factor()
+		return !other.Matters() || isExpected
+	})
 }

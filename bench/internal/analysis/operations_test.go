@@ -24,21 +24,21 @@ func TestPrimaryMetricOfSizeClasses(t *testing.T) {
 			v.Config["rate"] = "500"
 			v.Config["large-value-ratio"] = tt.ratio
 		}
-		assert.Equal(t, tt.want, firstResult(run).Metric, "%+v", tt)
+		assert.Equal(t, tt.want, runtest.FirstResult(run).Metric, "%+v", tt)
 	}
 
 	run := runtest.WithSizes(results.MetricP99)
 	run.Variants[1].Config["large-value-ratio"] = "0"
-	result := firstResult(run)
+	result := runtest.FirstResult(run)
 	assert.Equal(t, "small-p99-latency-ns", result.Metric)
-	require.Len(t, result.Comparisons, 1)
-	assert.InEpsilon(t, 2, result.Comparisons[0].Ratio.Center, 0.01)
+	require.Len(t, result.Comparisons(), 1)
+	assert.InEpsilon(t, 2, result.Comparisons()[0].Ratio.Center, 0.01)
 }
 
 // A size class can differ significantly although the primary metric does not.
 func TestOperationDifferences(t *testing.T) {
-	result := firstResult(runtest.WithSizes(results.MetricThroughput))
-	assert.Equal(t, stats.Equivalent, result.Comparisons[0].Verdict)
+	result := runtest.FirstResult(runtest.WithSizes(results.MetricThroughput))
+	assert.Equal(t, stats.Equivalent, result.Comparisons()[0].Verdict)
 	differences := result.HiddenDifferences()
 	require.Len(t, differences, 1)
 	assert.Equal(t, "small-mean-latency-ns", differences[0].Metric)

@@ -69,8 +69,8 @@ const (
 // maxExtraErrorRate is how far a recommended variant's error rate may exceed its baseline's.
 const maxExtraErrorRate = 0.01
 
-// findProblem returns the reason why the variant is excluded from a comparison, or nil.
-func (s *Samples) findProblem(metric string, baseline *Samples) *Problem {
+// FindProblem returns the reason why the variant is excluded from a comparison, or nil.
+func (s *Samples) FindProblem(metric string, baseline *Samples) *Problem {
 	switch {
 	case s.Limit != nil:
 		return s.LimitProblem()

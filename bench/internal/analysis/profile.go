@@ -21,8 +21,7 @@ const (
 type Profiles struct {
 	// Unit is the unit of work to which all CPU times refer.
 	Unit results.WorkUnit `json:"unit"`
-	// Leaders has the profile of each variant that has one. A baseline and its most different variant
-	// come first.
+	// Leaders has the profile of each variant that has one. The deciding pair comes first.
 	Leaders []LeaderProfile `json:"leaders"`
 	// Change compares the first two Leaders. It is nil unless they are comparable.
 	Change *ProfileChange `json:"change,omitempty"`
@@ -92,8 +91,10 @@ type MissingProfile struct {
 	Reason  string `json:"reason"`  // as the trial recorded it
 }
 
-// summarizeProfiles returns nil if the run has not tried to take a CPU profile of a leader.
-func summarizeProfiles(run *results.Run, summary *Summary) *Profiles {
+// SummarizeProfiles returns nil if the run has not tried to take a CPU profile of a leader. subjects returns
+// the IDs of the two variants to compare, or fewer, among those that are eligible.
+func SummarizeProfiles(run *results.Run, summary *Summary, subjects func(isEligible func(id string) bool) []string,
+) *Profiles {
 	if run.ProfileKind() != results.ProfileCPU {
 		return nil
 	}
@@ -114,7 +115,7 @@ func summarizeProfiles(run *results.Run, summary *Summary) *Profiles {
 		return nil
 	}
 
-	pair := mostDifferent(run, summary, func(id string) bool { return trials[id] != nil })
+	pair := subjects(func(id string) bool { return trials[id] != nil && summary.Variant(id).Worked() })
 	ids = slices.Concat(pair, slices.DeleteFunc(ids, func(id string) bool { return slices.Contains(pair, id) }))
 	hasSmallValues := func(id string) bool { return trials[id].BytesPerS < minLargeValue*trials[id].OpsPerS }
 	hasNoValues := func(id string) bool { return trials[id].BytesPerS <= 0 }
@@ -245,4 +246,18 @@ func compareProfiles(baseline, variant *results.Trial, baselineWeight, variantWe
 		Layers:    compare(layerCounts(baseline.LeaderProfile), layerCounts(variant.LeaderProfile)),
 		Functions: functions[:min(len(functions), maxTopFunctions)],
 	}
+}
+
+// LeaderCores returns the mean of [results.Trial.LeaderCores] over the valid measured trials of a
+// variant, or 0 if it is unknown.
+func LeaderCores(run *results.Run, variantID string) float64 {
+	sum := 0.0
+	count := 0
+	for _, t := range run.TrialsOf(variantID, results.TrialMeasured) {
+		if cores := t.LeaderCores(); t.Outcome == results.OutcomeOK && cores > 0 {
+			sum += cores
+			count++
+		}
+	}
+	return sum / float64(max(1, count))
 }

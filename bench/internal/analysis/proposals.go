@@ -13,11 +13,6 @@ var ProposalSettings = []string{"batching", "linger", "batch-count", "batch-size
 // AppendSettings limit an append.
 var AppendSettings = []string{"append-size", "append-count"}
 
-// ChangedAxes returns the axes of a run in which two of its variants differ.
-func ChangedAxes(run *results.Run, v, w *results.Variant) []string {
-	return slices.DeleteFunc(slices.Clone(run.Experiment.Axes), func(axis string) bool { return !differIn(axis, v, w) })
-}
-
 // checkLatentStall warns if only the size of its proposals sets a working variant apart from one that
 // stalled on an oversized append. It stalls too as soon as a follower has a backlog.
 func (a *Analyzer) checkLatentStall(v *Samples) *results.Warning {
@@ -29,7 +24,7 @@ func (a *Analyzer) checkLatentStall(v *Samples) *results.Warning {
 		if limit := a.samples[other.ID].Limit; limit == nil || limit.Kind != results.LimitStalls {
 			continue
 		}
-		if !slices.ContainsFunc(ChangedAxes(a.Run, &v.Variant, other), mayBoundAppends) {
+		if !slices.ContainsFunc(results.ChangedAxes(a.Run.Experiment.Axes, &v.Variant, other), mayBoundAppends) {
 			return new(results.WarnLatentStall.New("variant", orBaseline(v.Name)).About(v.Variant.ID))
 		}
 	}

@@ -59,7 +59,7 @@ func (a *Analyzer) checkSampleCounts(variants []VariantSummary) []results.Warnin
 		if v.Variant.Role != results.RoleMeasured || !v.Worked() {
 			continue
 		}
-		metric := a.primaryMetric(&v.Variant)
+		metric := a.PrimaryMetric(a.Run.Design.GroupOf(v.Variant.ID))
 		actual, needed := v.sampleCount(metric, v.Metrics[metric])
 		if actual == 0 || float64(actual) >= lowestShare*float64(needed) {
 			continue

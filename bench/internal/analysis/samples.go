@@ -34,7 +34,7 @@ func divide(numerators, denominators []float64) []float64 {
 
 // Samples holds the measurements of one variant, from which its estimates are computed.
 type Samples struct {
-	VariantSummary // without Metrics and Comparison
+	VariantSummary // without Metrics
 
 	// UnusableTrials is the number of trials that failed or are invalid.
 	UnusableTrials int

@@ -13,12 +13,13 @@ import (
 // secondary is infinite if the variant ends an overload, under which latency grows without bound.
 func (a *Analyzer) Speedups(id string) (primary, secondary float64) {
 	v := a.samples[id]
-	baseline := a.samples[v.Variant.BaselineID]
-	metric := a.primaryMetric(&baseline.Variant)
+	g := a.Run.Design.GroupOf(id)
+	baseline := a.samples[g.Baseline]
+	metric := a.PrimaryMetric(g)
 	switch {
-	case v.findProblem(metric, baseline) != nil:
+	case v.FindProblem(metric, baseline) != nil:
 		return 0, 1
-	case baseline.findProblem(metric, v) != nil:
+	case baseline.FindProblem(metric, v) != nil:
 		return math.Inf(1), 1
 	}
 

@@ -1,8 +1,6 @@
 package analysis
 
 import (
-	"slices"
-
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
@@ -10,12 +8,12 @@ import (
 // isPooled reports whether comparisons with a baseline use the pooled regression, which requires
 // throughput that was measured in short slices.
 func isPooled(metric string, baseline *Samples) bool {
-	return slices.Contains(throughputMetrics, metric) && len(baseline.shortSliceTrials) > 0
+	return results.IsThroughput(metric) && len(baseline.shortSliceTrials) > 0
 }
 
-// minRepetitions returns the number of repetitions from which comparisons with a baseline can have a
+// MinRepetitions returns the number of repetitions from which comparisons with a baseline can have a
 // confidence interval.
-func minRepetitions(metric string, baseline *Samples) int {
+func MinRepetitions(metric string, baseline *Samples) int {
 	if isPooled(metric, baseline) {
 		return stats.MinPooledRepetitions
 	}
@@ -54,7 +52,7 @@ func (a *Analyzer) pooledRatios(
 		// Unless it is being compared itself, an A/A control is one more cluster of its baseline.
 		countsAs := v
 		if _, isCompared := numbers[v]; !isCompared && v.Variant.Role == results.RoleAA {
-			countsAs = a.samples[v.Variant.BaselineID]
+			countsAs = a.samples[a.Run.Design.GroupOf(v.Variant.ID).Control.Original]
 		}
 		for _, t := range v.shortSliceTrials {
 			if value, ok := results.MetricByKey(metric).Value(t); ok && value > 0 && groups[t.ShortSlices.Group] {

@@ -6,7 +6,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 	"raftlab/bench/internal/testsupport/runtest"
@@ -17,10 +16,10 @@ import (
 func TestVerdictsFromShortSlices(t *testing.T) {
 	variants := []results.Variant{
 		runtest.Baseline("base", "chunk-size=1MiB"),
-		runtest.WithRole(results.RoleAA, runtest.Variant("aa", "chunk-size=1MiB", "base")),
-		runtest.Variant("slow", "chunk-size=4KiB", "base"),
-		runtest.Variant("same", "chunk-size=256KiB", "base"),
-		runtest.Variant("noisy", "chunk-size=4MiB", "base"),
+		runtest.WithRole(results.RoleAA, runtest.Variant("aa", "chunk-size=1MiB")),
+		runtest.Variant("slow", "chunk-size=4KiB"),
+		runtest.Variant("same", "chunk-size=256KiB"),
+		runtest.Variant("noisy", "chunk-size=4MiB"),
 	}
 	run := runtest.New(variants, runtest.Throughputs{
 		"base":  {1005, 1990},
@@ -30,7 +29,7 @@ func TestVerdictsFromShortSlices(t *testing.T) {
 		"noisy": {1100, 1800},
 	})
 	run.Experiment.Repetitions = 2
-	for _, c := range analysis.Summarize(run).Results[0].Comparisons {
+	for _, c := range runtest.FirstResult(run).Comparisons() {
 		assert.False(t, c.Ratio.HasInterval(), c.Variant)
 	}
 
@@ -41,11 +40,11 @@ func TestVerdictsFromShortSlices(t *testing.T) {
 			trial.ShortSlices.LogVariance = 1e-2
 		}
 	}
-	summary := analysis.Summarize(run)
-	require.Equal(t, stats.Confidence, summary.Results[0].Confidence)
+	result := runtest.FirstResult(run)
+	require.Equal(t, stats.Confidence, result.Confidence)
 	verdicts := map[string]stats.Verdict{}
-	for _, v := range summary.Variants[1:] {
-		verdicts[v.Variant.ID] = v.Verdict
+	for _, c := range append(result.Comparisons(), runtest.Summarize(run).Controls...) {
+		verdicts[c.Variant] = c.Verdict
 	}
 	assert.Equal(t, map[string]stats.Verdict{
 		"aa":    stats.Equivalent,
@@ -53,21 +52,21 @@ func TestVerdictsFromShortSlices(t *testing.T) {
 		"same":  stats.Equivalent,
 		"noisy": stats.Inconclusive,
 	}, verdicts)
-	assert.InEpsilon(t, 0.8, summary.Variants[2].Ratio.Center, 0.01)
+	assert.InEpsilon(t, 0.8, result.Row("slow").Comparison.Ratio.Center, 0.01)
 }
 
 // A variant that never shared a group with its baseline is still compared with it.
 func TestShortSlicesInSplitGroups(t *testing.T) {
 	variants := []results.Variant{
 		runtest.Baseline("base", "codec=proto"),
-		runtest.Variant("apart", "codec=zero-copy", "base"),
+		runtest.Variant("apart", "codec=zero-copy"),
 	}
 	run := runtest.New(variants, runtest.Throughputs{"base": {1000, 1010, 990, 1005}, "apart": {500, 510, 490, 500}})
 	run.Experiment.Repetitions = 4
 	for i := range run.Trials {
 		run.Trials[i].ShortSlices = &results.ShortSlices{Group: i + 1, Count: 20, LogVariance: 1e-4}
 	}
-	apart := analysis.Summarize(run).Variants[1]
+	apart := runtest.FirstResult(run).Row("apart").Comparison
 	require.Equal(t, stats.Worse, apart.Verdict)
 	assert.InEpsilon(t, 0.5, apart.Ratio.Center, 0.01)
 }

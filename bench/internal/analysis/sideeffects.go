@@ -1,7 +1,6 @@
 package analysis
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -9,23 +8,19 @@ import (
 	"raftlab/bench/internal/stats"
 )
 
-// A closed loop is judged by its p99 latency as well as by its throughput, and a catch-up by what it means
-// for the load. Such a side effect is far noisier than the primary metric, so it counts only if it is clear.
-// Otherwise the advice is exactly what it would be without it.
+// A closed loop is judged by its p99 latency as well as by its throughput, and a catch-up or a downtime by
+// what it means for the load. Such a side effect is far noisier than the primary metric, so it counts only if it
+// is clear. Otherwise the advice is exactly what it would be without it.
 
 // sideEffectMetrics returns the metrics that count beside the primary one in the comparisons with a baseline.
-// There are none if the experiment has chosen a metric, or in a regression gate.
 func (a *Analyzer) sideEffectMetrics(primary string, baseline *Samples, comparisons []Comparison) []string {
-	info := &a.Run.Experiment
 	v := &baseline.Variant
-	isChosen := cmp.Or(info.Metric, results.MetricAuto) != results.MetricAuto
-	isGate := info.MaxRegression > 0
-	if isChosen || isGate || primary != results.MetricThroughput && primary != results.MetricCatchUp {
+	if !a.goalOf(v).WeighsSideEffects {
 		return nil
 	}
 
 	var metrics []string
-	if primary == results.MetricCatchUp && v.Rate() == 0 { // a slower cluster leaves less to catch up on
+	if !results.IsThroughput(primary) && v.Rate() == 0 { // a slower cluster leaves less to catch up on
 		metrics = append(metrics, results.MetricThroughput)
 	}
 	// Where clients pause, the throughput hides even the typical latency, and samples are scarce.
@@ -33,7 +28,7 @@ func (a *Analyzer) sideEffectMetrics(primary string, baseline *Samples, comparis
 	hasPauses := v.Rate() > 0 || thinkTime > 0
 	medians := forEachOperation(v, results.MetricP50)
 	for i, p99 := range forEachOperation(v, results.MetricP99) {
-		lacksSamples := func(c Comparison) bool { return c.isValid() && !a.samples[c.Variant].knows(p99) }
+		lacksSamples := func(c Comparison) bool { return c.IsValid() && !a.samples[c.Variant].knows(p99) }
 		metrics = append(metrics, p99)
 		if hasPauses && (!baseline.knows(p99) || slices.ContainsFunc(comparisons, lacksSamples)) {
 			metrics = append(metrics, medians[i])
@@ -59,7 +54,7 @@ func (a *Analyzer) addSideEffects(comparisons []Comparison, primary string, leve
 		var ids []string
 		byID := map[string]*Comparison{}
 		for i := range comparisons {
-			if c := &comparisons[i]; c.isValid() && areComparableBy(metric, a.samples[c.Variant], baseline) {
+			if c := &comparisons[i]; c.IsValid() && areComparableBy(metric, a.samples[c.Variant], baseline) {
 				ids = append(ids, c.Variant)
 				byID[c.Variant] = c
 			}

@@ -24,7 +24,7 @@ func TestStageMetrics(t *testing.T) {
 	)
 	run.Trials[4].Stages = &results.Stages{InvalidReason: "the leader changed"}
 
-	metrics := analysis.Summarize(run).Variants[0].Metrics
+	metrics := runtest.Summarize(run).Variants[0].Metrics
 	for stage, want := range map[analysis.Stage]float64{
 		analysis.StageQueue:       11e3,
 		analysis.StageDisk:        1000e3,
@@ -46,7 +46,7 @@ func TestStageMetrics(t *testing.T) {
 func TestNoNegativeStage(t *testing.T) {
 	run := runtest.OneLoad(runtest.Quiet[:1])
 	runtest.SetStages(run, "v01", runtest.Breakdown{10e3, 1000e3, 50e3, 5e3, -300e3})
-	v := analysis.Summarize(run).Variants[0]
+	v := runtest.Summarize(run).Variants[0]
 	assert.NotContains(t, v.Metrics, analysis.StageWriteClient.Key(analysis.AllRequests))
 	assert.Nil(t, v.Breakdown(analysis.WritePath.Stages(), analysis.AllRequests))
 }
@@ -105,12 +105,12 @@ func TestAttribution(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			run := runtest.New(
-				[]results.Variant{runtest.Baseline("v01", "chunking=raft"), runtest.Variant("v02", "chunking=fragment", "v01")},
+				[]results.Variant{runtest.Baseline("v01", "chunking=raft"), runtest.Variant("v02", "chunking=fragment")},
 				runtest.Throughputs{"v01": {100, 101, 99, 100, 100}, "v02": {200, 203, 198, 200, 201}},
 			)
 			runtest.SetStages(run, "v01", tt.slow...)
 			runtest.SetStages(run, "v02", fast...)
-			got := firstResult(run).Attribution
+			got := runtest.FirstResult(run).Attribution
 			if tt.want.Stage == "" {
 				assert.Nil(t, got)
 				return
@@ -129,7 +129,7 @@ func TestStageIntervalsAreNotNegative(t *testing.T) {
 	fast := runtest.Breakdown{1e3, 0, 1, 1, 1}
 	slow := runtest.Breakdown{1e3, 900e3, 1, 1, 1}
 	runtest.SetStages(run, "v01", fast, fast, fast, fast, fast, slow)
-	mean := analysis.Summarize(run).Variants[0].Metrics[analysis.StageDisk.Key(analysis.AllRequests)]
+	mean := runtest.Summarize(run).Variants[0].Metrics[analysis.StageDisk.Key(analysis.AllRequests)]
 	assert.Equal(t, []float64{0, 150e3, 0.95}, []float64{mean.Lo, mean.Center, mean.Confidence})
 }
 
@@ -154,7 +154,7 @@ func TestBreakdownAddsUpToTheResponseTime(t *testing.T) {
 		{Stage: analysis.StageDisk, MeanNs: 200e6},
 		{Stage: analysis.StageWriteClient, MeanNs: 2e6},
 	}}
-	v := analysis.Summarize(run).Variants[0]
+	v := runtest.Summarize(run).Variants[0]
 	assert.Equal(t, want, v.Breakdown(analysis.WritePath.Stages(), analysis.SlowestRequests))
 	assert.Nil(t, v.Breakdown(analysis.GetPath.Stages(), analysis.AllRequests))
 }
@@ -175,7 +175,7 @@ func TestSlowestStagesNeedSamples(t *testing.T) {
 		for _, trial := range runtest.TrialsOf(run, "") {
 			trial.Stages = &results.Stages{Writes: stalledWrites(tt.writes)}
 		}
-		v := analysis.Summarize(run).Variants[0]
+		v := runtest.Summarize(run).Variants[0]
 		stages := analysis.WritePath.Stages()
 		assert.NotNil(t, v.Breakdown(stages, analysis.AllRequests), "%+v", tt)
 		assert.Equal(t, tt.want, v.Breakdown(stages, analysis.SlowestRequests) != nil, "%+v", tt)
@@ -197,7 +197,7 @@ func TestAttributionAcrossReleases(t *testing.T) {
 		}
 		trial.Stages = &results.Stages{Writes: writes}
 	}
-	assert.Equal(t, analysis.StageWriteClient, firstResult(run).Attribution.Stage)
+	assert.Equal(t, analysis.StageWriteClient, runtest.FirstResult(run).Attribution.Stage)
 }
 
 // Eight clients of a closed loop take 4 ms in three trials, and 40 ms in one that has a tenth of
@@ -219,7 +219,7 @@ func TestStagesAddUpToTheMeanOfTheHistogram(t *testing.T) {
 			Service:  client,
 		}}
 	}
-	v := analysis.Summarize(run).Variants[0]
+	v := runtest.Summarize(run).Variants[0]
 	stages := v.Breakdown(analysis.WritePath.Stages(), analysis.AllRequests)
 	_, meanNs := v.Latency.Tail(0)
 	assert.InEpsilon(t, meanNs, stages.TotalNs, results.MaxBucketWidth)

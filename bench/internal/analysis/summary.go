@@ -7,28 +7,19 @@ import (
 	"raftlab/bench/internal/stats"
 )
 
-// confidence is the level of all intervals and verdicts; but see [Analyzer.Confidence].
+// confidence is the level of all intervals and verdicts, unless a caller asks for another.
 const confidence = stats.Confidence
 
 // Summary is the analysis of a run. Only valid measured trials contribute to it.
 type Summary struct {
-	// Kind classifies the experiment, which determines how a report presents it.
-	Kind ExperimentKind `json:"kind"`
 	// Variants has one entry for each variant of the run, in the same order.
 	Variants []VariantSummary `json:"variants"`
-	// Results has one entry for each group of variants that ran under the same conditions.
-	Results []Result `json:"results"`
-	// Loads has the rows of a regression gate: one comparison per load, followed by their [Geomean] if there
-	// is one.
-	Loads []Comparison `json:"loads,omitempty"`
-	// Curves has the curves of the ordered settings. A regression gate has none.
+	// Controls compares each A/A control with the variant that it duplicates.
+	Controls []Comparison `json:"controls,omitempty"`
+	// Curves is the result of [Analyzer.Curves], if the run's study has asked for it.
 	Curves []Curve `json:"curves,omitempty"`
-	// Screening says what a run with generated variants has tried. It is nil for other runs.
-	Screening *results.Explanation `json:"screening,omitempty"`
-	// Profiles is nil unless the run has taken profiles.
+	// Profiles is the result of [SummarizeProfiles], if the run's study has asked for it.
 	Profiles *Profiles `json:"profiles,omitempty"`
-	// Gate is the outcome of a regression gate. It is empty for other runs.
-	Gate GateStatus `json:"-"`
 	// Warnings are the reasons to doubt the conclusions, the most serious first.
 	Warnings results.Warnings `json:"warnings"`
 }
@@ -46,7 +37,7 @@ func (s *Summary) Variant(id string) *VariantSummary {
 type VariantSummary struct {
 	// Variant is the variant as the run recorded it.
 	Variant results.Variant `json:"variant"`
-	// Name lists the settings that distinguish the variant within its [Result], such as
+	// Name lists the settings that distinguish the variant within its group, such as
 	// "batching=none". It is empty if there are none.
 	Name string `json:"name"`
 	// NameInGroup is like Name, but also has the settings that the variant shares with its baseline
@@ -84,8 +75,6 @@ type VariantSummary struct {
 	UtilizationIsOfCatchUp bool `json:"utilization_is_of_catch_up,omitempty"`
 	// LimitsHit counts how often the nodes reached each limit in all valid trials, by the limit's name.
 	LimitsHit map[string]uint64 `json:"limits_hit,omitempty"`
-	// Comparison compares the variant with its baseline. It is zero if there is no baseline.
-	Comparison
 
 	sampleCounts map[string]sampleCount // by the key of a percentile
 }
@@ -114,7 +103,3 @@ func (v *VariantSummary) Status() string {
 func Direction(metric string) stats.Direction {
 	return stats.Direction(results.MetricByKey(metric).HigherIsBetter)
 }
-
-// ExperimentKind classifies an experiment by what it varies and what it measures. The studies
-// define its values.
-type ExperimentKind string

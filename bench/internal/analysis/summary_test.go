@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 	"raftlab/bench/internal/testsupport/runtest"
@@ -16,10 +16,10 @@ import (
 func TestSummarize(t *testing.T) {
 	run := runtest.New([]results.Variant{
 		runtest.Baseline("v01", "chunking=raft"),
-		runtest.Variant("v02", "chunking=fragment", "v01"),
-		runtest.Variant("v03", "chunking=bounded", "v01"),
-		runtest.Variant("v04", "chunking=none", "v01"),
-		runtest.WithRole(results.RoleAA, runtest.Variant("v05", "chunking=raft/arm=aa", "v01")),
+		runtest.Variant("v02", "chunking=fragment"),
+		runtest.Variant("v03", "chunking=bounded"),
+		runtest.Variant("v04", "chunking=none"),
+		runtest.WithRole(results.RoleAA, runtest.Variant("v05", "chunking=raft")),
 	}, runtest.Throughputs{
 		"v01": {100, 101, 99, 100, 100},
 		"v02": {200, 203, 198, 200, 201},
@@ -32,14 +32,16 @@ func TestSummarize(t *testing.T) {
 	profile.Kind = results.TrialProfile // must not affect any metric
 	run.Trials = append(run.Trials, profile)
 
-	variants := analysis.Summarize(run).Variants
+	summary := runtest.Summarize(run)
+	result := runtest.FirstResult(run)
+	variants := summary.Variants
 	baseline := variants[0]
 	throughput := baseline.Metrics["ops/s"]
 	assert.InDeltaSlice(t, []float64{99, 100, 101}, []float64{throughput.Lo, throughput.Center, throughput.Hi}, 0.01)
 	assert.Equal(t, 5, baseline.Trials)
-	assert.Empty(t, baseline.Verdict)
+	assert.Nil(t, result.Rows[0].Comparison)
 
-	twiceAsFast := variants[1]
+	twiceAsFast := result.Rows[1].Comparison
 	assert.Equal(t, stats.Better, twiceAsFast.Verdict)
 	assert.InDelta(t, 2, twiceAsFast.Ratio.Center, 0.02)
 
@@ -47,13 +49,12 @@ func TestSummarize(t *testing.T) {
 	assert.True(t, failed.Failed)
 	assert.Equal(t, "message too large", failed.Error)
 	assert.Zero(t, failed.Trials)
-	assert.Empty(t, failed.Verdict)
+	assert.Empty(t, result.Rows[3].Comparison.Verdict)
 
-	assert.Equal(t, stats.Equivalent, variants[4].Verdict, "the A/A control")
+	assert.Equal(t, stats.Equivalent, summary.Controls[0].Verdict, "the A/A control")
 
-	result := firstResult(run)
-	assert.Equal(t, analysis.UseGood, result.Kind)
-	assert.Equal(t, []string{"v02", "v03"}, analysis.VariantsOf(result.Advice.Good))
+	assert.Equal(t, judge.UseGood, result.Kind)
+	assert.Equal(t, []string{"v02", "v03"}, judge.VariantsOf(result.With(judge.Use)))
 	assert.Equal(t, 0.95, result.Confidence)
 }
 
@@ -72,7 +73,7 @@ func TestSummarizeOpenLoop(t *testing.T) {
 		for i, rate := range strings.Fields(tt.rates) {
 			for _, arm := range []string{"a", "b"} {
 				id := fmt.Sprintf("v%02d", len(variants)+1)
-				v := runtest.Variant(id, fmt.Sprintf("rate=%s/arm=%s%d", rate, arm, i), "")
+				v := runtest.Variant(id, fmt.Sprintf("rate=%s/arm=%s%d", rate, arm, i))
 				v.Config = map[string]string{"rate": rate}
 				variants = append(variants, v)
 			}
@@ -83,7 +84,6 @@ func TestSummarizeOpenLoop(t *testing.T) {
 			"v03": {450, 451, 449, 450},
 			"v04": {200, 201, 199, 200},
 		})
-		run.Experiment.GroupBy = []string{"rate"}
 		run.Experiment.Metric = tt.metric
 		// The second variant of each pair has the lower latency.
 		p99 := map[string]int64{"v01": 8e6, "v02": 4e6, "v03": 8e6, "v04": 5e6}
@@ -94,7 +94,7 @@ func TestSummarizeOpenLoop(t *testing.T) {
 		}
 
 		var got []string
-		for _, result := range analysis.Summarize(run).Results {
+		for _, result := range runtest.Decide(run).Results {
 			got = append(got, result.Metric+" "+result.Best)
 		}
 		assert.Equal(t, tt.want, got, "metric=%s, rates %s", tt.metric, tt.rates)
@@ -114,7 +114,7 @@ func TestCPUMetrics(t *testing.T) {
 	}
 	run.Trials[2].Stages = &results.Stages{InvalidReason: "the leader changed"}
 
-	metrics := analysis.Summarize(run).Variants[0].Metrics
+	metrics := runtest.Summarize(run).Variants[0].Metrics
 	assert.InDelta(t, 2000, metrics[results.MetricLeaderCPU].Center, 1e-9)
 }
 
@@ -127,7 +127,7 @@ func TestResourcesOfValidTrials(t *testing.T) {
 	}
 	run.Trials[3].Outcome = results.OutcomeInvalid
 
-	v := analysis.Summarize(run).Variants[0]
+	v := runtest.Summarize(run).Variants[0]
 	assert.Equal(t, run.Trials[2].Utilization, v.Utilization)
 	assert.Equal(t, map[string]uint64{"append-size": 33}, v.LimitsHit)
 }

@@ -28,7 +28,7 @@ func NotableFailures(run *results.Run) []Failures {
 		f := Failures{Variant: v.ID}
 		var failed, total uint64
 		for _, t := range run.TrialsOf(v.ID, results.TrialMeasured) {
-			measuresFailures := len(t.Events) > 0 && run.Experiment.Metric == results.MetricDowntime
+			measuresFailures := len(t.Events) > 0 && run.Design.GroupOf(v.ID).Goal.Metric == results.MetricDowntime
 			if t.Outcome != results.OutcomeOK || measuresFailures {
 				continue
 			}

@@ -14,15 +14,24 @@ const firstLeader = 1
 // the leader or the quorum away is about downtime instead, although its nodes catch up too.
 func (sc Script) IsAboutCatchUp(voters int) bool {
 	sc = sc.seenByLeader()
-	for _, step := range sc {
-		if !step.disablesNode() {
-			continue
-		}
-		if mayBeLeader(step.Node) || 2*sc.disabledAt(step.At) >= voters {
-			return false
-		}
+	if slices.ContainsFunc(sc, func(step Step) bool { return sc.stopsService(step, voters) }) {
+		return false
 	}
 	return sc.HasCatchUp() && !sc.HasAction(ActionTransferLeadership)
+}
+
+// IsAboutDowntime reports whether a script kills, pauses or partitions the leader, or so many of the given
+// number of voters that the others are no quorum. A stalled disk only delays writes, which their latency shows.
+func (sc Script) IsAboutDowntime(voters int) bool {
+	sc = sc.seenByLeader()
+	return slices.ContainsFunc(sc, func(step Step) bool {
+		return step.Action != ActionStallDisk && sc.stopsService(step, voters)
+	})
+}
+
+// stopsService reports whether one of the script's steps may take the leader or the quorum away.
+func (sc Script) stopsService(step Step, voters int) bool {
+	return step.disablesNode() && (mayBeLeader(step.Node) || 2*sc.disabledAt(step.At) >= voters)
 }
 
 // seenByLeader replaces each partial partition with its effect on replication: a follower that loses

@@ -81,7 +81,7 @@ func TestLingeringBatchesCanFill(t *testing.T) {
 		if v.Rate() > 0 || v.Config["batching"] != "linger" {
 			continue
 		}
-		group := m.groupOf(&v)
+		group := m.Design.GroupOf(v.ID).Baseline
 		fills := v.Settings.Node.BatchCount <= v.Settings.Load.Clients
 		canFill[group] = canFill[group] || fills
 	}
@@ -101,7 +101,7 @@ func TestBatchingComparesEveryStrategyInBothLoops(t *testing.T) {
 		if v.Params["append-count"] != "" || v.Thinks() { // these groups ask about one strategy
 			continue
 		}
-		group := m.groupOf(v)
+		group := m.Design.GroupOf(v.ID).Baseline
 		strategies[group] = append(strategies[group], v.Config["batching"])
 		isOpenLoop[v.Rate() > 0] = true
 	}

@@ -149,9 +149,9 @@ func (m *Matrix) WithChanges(changes []Change) (derived *Matrix, ids []string) {
 		ids = append(ids, derived.addChange(base.settings, change))
 	}
 	derived.Skipped = m.Skipped // the user has not asked for the infeasible changes
-	if !m.experiment.SkipAA && len(derived.Variants) > 1 {
-		derived.addAAControls()
-	}
+	q := derived.question()
+	q.Kind = results.RunExplanation
+	derived.setDesign(q)
 	return derived, ids
 }
 
@@ -174,7 +174,6 @@ func (m *Matrix) addChange(base Settings, change Change) string {
 	}
 
 	v := &m.Variants[count]
-	v.BaselineID = m.Variants[0].ID
 	given := slices.Sorted(maps.Keys(m.experiment.Fixed.Map()))
 	v.Change = &results.Change{Role: change.Role, Obsolete: slices.DeleteFunc(given, changed.Uses)}
 	return v.ID

@@ -23,20 +23,33 @@ import (
 
 var update = flag.Bool("rewrite", false, "rewrite the golden files in testdata")
 
-// formatMatrix formats a matrix as in the golden files.
+// formatDesign has a line for each group of a matrix.
+func formatDesign(m *Matrix) string {
+	var b strings.Builder
+	for _, g := range m.Design.Groups {
+		fmt.Fprintf(&b, "%s by %s: %s", g.Goal.Purpose, g.Goal.Metric, strings.Join(g.Variants, " "))
+		if g.Compares() {
+			b.WriteString(", against " + g.Baseline)
+		}
+		if g.Control != nil {
+			b.WriteString(", control " + g.Control.Variant)
+		}
+		for _, p := range g.Pairs {
+			fmt.Fprintf(&b, ", pair %s %s", p.Baseline, p.Variant)
+		}
+		b.WriteByte('\n')
+	}
+	return b.String()
+}
+
+// formatMatrix lists the axes and the measured variants of a matrix, and what it has skipped.
 func formatMatrix(m *Matrix) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "axes %s\n", strings.Join(m.Axes, " "))
-	for _, v := range m.Variants {
+	for _, v := range m.Measured() {
 		fmt.Fprintf(&b, "%s %s", v.ID, v.Name)
-		if v.Role != results.RoleMeasured {
-			b.WriteString(" " + v.Role)
-		}
 		if v.Baseline {
 			b.WriteString(" baseline")
-		}
-		if v.BaselineID != "" {
-			b.WriteString(" against " + v.BaselineID)
 		}
 		b.WriteByte('\n')
 	}
@@ -91,7 +104,8 @@ group-by: [clients]`},
 			if tt.vary != "" {
 				require.NoError(t, vary(e, tt.vary))
 			}
-			got := formatMatrix(mustExpand(t, e))
+			m := mustExpand(t, e)
+			got := formatMatrix(m) + formatDesign(m)
 
 			golden := filepath.Join("testdata", "matrix-"+name+".txt")
 			if *update {
@@ -130,7 +144,7 @@ func TestConnsScaleWithClients(t *testing.T) {
 	} {
 		m := mustExpand(t, parse(t, "name: x\n"+tt.source))
 		var conns []string
-		for _, v := range m.Variants {
+		for _, v := range m.Measured() {
 			conns = append(conns, v.Config["conns"])
 		}
 		assert.Equal(t, tt.conns, strings.Join(conns, " "), tt.source)
@@ -176,7 +190,7 @@ func TestOverrideMakesBaselineInfeasible(t *testing.T) {
 	require.NoError(t, e.Set("max-message-size", "512KiB"))
 	got := formatMatrix(mustExpand(t, e))
 	assert.Contains(t, got, "v01 chunk-size=64KiB")
-	assert.Contains(t, got, "skipped chunk-size=1MiB: nothing is compared, because no variant matches the baseline\n")
+	assert.Contains(t, got, "skipped chunk-size=1MiB: no variant matches the baseline, so the first one takes its place\n")
 }
 
 // randomAxes holds the values from which drawExperiment chooses.
@@ -304,10 +318,10 @@ name: x
 vary: {chunking: [fragment, raft], chunk-size: [16KiB, 1MiB]}
 baseline: {chunking: fragment}
 `))
-	got := formatMatrix(m)
+	got := formatMatrix(m) + formatDesign(m)
 	assert.Contains(t, got, "v02 chunking=fragment/chunk-size=1MiB baseline\n")
-	assert.Contains(t, got, "v03 chunking=raft/chunk-size=16KiB against v01\n")
-	assert.Contains(t, got, "v04 chunking=raft/chunk-size=1MiB against v02\n")
+	assert.Contains(t, got, "v01 v03, against v01")
+	assert.Contains(t, got, "v02 v04, against v02")
 }
 
 func TestWarnsIfVariantIgnoresServerBin(t *testing.T) {

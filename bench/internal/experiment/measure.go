@@ -54,9 +54,9 @@ type Measure struct {
 	ProfileDuration time.Duration `setting:"profile-duration" min:"0|1s" max:"1h" usage:"length of the trials that capture pprof profiles, in whole seconds; unless it is set explicitly, it is an upper limit and the length of a CPU profile depends on the leader's CPU usage (0: no profiles)"`
 	// FixedProfileDuration reports that the user chose ProfileDuration.
 	FixedProfileDuration bool
-	// ProfileVariants is ProfilePair to profile a baseline and its most different variant,
-	// ProfileBaseline for that baseline alone, or ProfileAll.
-	ProfileVariants string `setting:"profile-variants" values:"baseline,pair,all" usage:"variants to profile. pair: a baseline and the variant that differs most from it; baseline: only that baseline; all: every variant"`
+	// ProfileVariants is ProfilePair to profile the pair that decides the result,
+	// ProfileBaseline for its baseline alone, or ProfileAll.
+	ProfileVariants string `setting:"profile-variants" values:"baseline,pair,all" usage:"variants to profile. pair: the two that decide the result; baseline: only the baseline of that pair; all: every variant"`
 	// FixedProfileVariants reports that the user chose ProfileVariants.
 	FixedProfileVariants bool
 	// ProfileKind is what the processes record during the window of a trial that takes profiles, such as

@@ -36,6 +36,7 @@ func TestParse(t *testing.T) {
 			},
 		},
 		Baseline: Fields{{Key: "chunking", Value: "raft"}, {Key: "append-size", Value: "1MiB"}},
+		Kind:     results.RunComparison,
 		GroupBy:  []string{"link-delay"},
 		Metric:   "p99-latency-ns",
 		Measure: Measure{
@@ -51,8 +52,8 @@ func TestParse(t *testing.T) {
 
 func TestParseErrors(t *testing.T) {
 	const (
-		validKeys = "; the valid keys are name, question, subject, fixed, vary, include, baseline, group-by, metric, " +
-			"measure"
+		validKeys = "; the valid keys are name, question, subject, fixed, vary, include, baseline, group-by, " +
+			"descriptive, pairs, metric, measure"
 		validMeasureKeys = "; the valid keys are warmup, duration, repetitions, slices, interval, " +
 			"profile-duration, profile-variants, profile-kind"
 		validMetrics = " is not one of auto, ops/s, MB/s, p50, p90, p99, p99.9, max, catch-up, downtime, leader-cpu, " +

@@ -78,7 +78,8 @@ func TestPerNodeVariants(t *testing.T) {
 		"include: [{}, {max-message-size@3: [4MiB, 1024]}]":   "default, max-message-size@3=1KiB",
 		"vary: {nodes: [3, 5]}; fixed: {link-delay@4+5: 1ms}": "nodes=5",
 
-		"vary: {chunk-size@1: [1KiB, auto]}; baseline: {chunk-size@1: auto}": "chunk-size@1=1KiB v02, chunk-size@1=1MiB",
+		"vary: {chunk-size@1: [1KiB, auto]}; baseline: {chunk-size@1: auto}": "chunk-size@1=1KiB, " +
+			"chunk-size@1=1MiB (baseline)",
 
 		"vary: {storage: [memory, wal], sync@3: [batched, never]}": "storage=memory, storage=wal/sync@3=batched, " +
 			"storage=wal/sync@3=never",
@@ -87,7 +88,7 @@ func TestPerNodeVariants(t *testing.T) {
 		require.NoError(t, err, source)
 		var names []string
 		for _, v := range m.Measured() {
-			names = append(names, strings.TrimSpace(v.Name+" "+v.BaselineID))
+			names = append(names, v.Name+map[bool]string{true: " (baseline)"}[v.Baseline])
 		}
 		assert.Equal(t, want, strings.Join(names, ", "), source)
 	}

@@ -3,21 +3,21 @@ package experiment
 import (
 	"slices"
 
+	"raftlab/bench/internal/results"
 	"raftlab/kv/setting"
 )
 
 // PlainLoad is the name of the built-in experiment that sets nothing but the defaults of a plain load.
 const PlainLoad = "load"
 
-// MakePlain makes the experiment [Experiment.Plain], and takes whatever its text does not say about the
+// MakePlain makes the experiment a [results.RunLoad], and takes whatever its text does not say about the
 // measurement from [PlainLoad]. Call it before applying flags.
 func (e *Experiment) MakePlain() error {
 	defaults, err := Load(PlainLoad, e.targets)
 	if err != nil {
 		return err
 	}
-	e.Plain = true
-	e.SkipAA = true
+	e.Kind = results.RunLoad
 	if e.Question == "" || e.Varies() { // one variant cannot answer a question about several
 		e.Question = defaults.Question
 	}
@@ -33,6 +33,9 @@ func (e *Experiment) MakePlain() error {
 	}
 	return nil
 }
+
+// IsPlain reports whether the only variant is measured for its own sake, and compared with nothing.
+func (e *Experiment) IsPlain() bool { return e.Kind == results.RunLoad }
 
 // Varies reports whether the experiment asks for several combinations of settings. They may still
 // expand to a single variant.

@@ -109,7 +109,7 @@ vary:
 		skipped[strings.Fields(s.Reason)[0]]++
 	}
 	assert.Equal(t, map[string]int{"restarting": 2, "pausing": 2}, skipped)
-	assert.Len(t, m.Variants, 12)
+	assert.Len(t, m.Measured(), 12)
 }
 
 func TestLinksAndDisksCannotChangeDuringAPause(t *testing.T) {

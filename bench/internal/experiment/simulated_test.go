@@ -111,7 +111,7 @@ baseline: {topology: multi-process, batching: greedy}`)),
 	} {
 		var pairs []string
 		for _, v := range m.Variants {
-			if baseline := m.Variant(v.BaselineID); baseline != nil {
+			if baseline := m.Variant(m.Design.GroupOf(v.ID).Baseline); baseline.ID != v.ID {
 				pairs = append(pairs, v.Role+" "+v.Config["topology"]+" with "+baseline.Config["topology"])
 			}
 		}
@@ -144,7 +144,7 @@ func TestBuiltInExperimentsInSimulation(t *testing.T) {
 		require.NoError(t, err, name)
 		assert.Len(t, m.Measured(), len(m.Variants), "%s has an A/A control", name)
 		for _, skipped := range m.Skipped {
-			assert.Regexp(t, unlimited+"|^pausing a node|^no effect|^nothing is compared", skipped.Reason, name)
+			assert.Regexp(t, unlimited+"|^pausing a node|^no effect|^no variant matches the baseline", skipped.Reason, name)
 		}
 	}
 }

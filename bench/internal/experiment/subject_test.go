@@ -99,7 +99,7 @@ func TestDiskDelayIsACondition(t *testing.T) {
 	m, err := expandWith(t, "load", "storage=wal", "disk-delay=0s,10ms")
 	require.NoError(t, err)
 	require.Len(t, m.Variants, 2)
-	assert.Empty(t, m.Variants[1].BaselineID)
+	assert.False(t, m.Design.Compares())
 }
 
 func TestEveryComparedTargetMustBeFeasible(t *testing.T) {

@@ -104,7 +104,7 @@ func TestSkippedOmitsRaftkvSettings(t *testing.T) {
 func TestSystemSettings(t *testing.T) {
 	registerSystems(t)
 	m := mustExpand(t, parse(t, "name: x\nfixed: {topology: multi-process, target: mystore}\nvary: {shards: [8, 16]}\n"))
-	require.Len(t, m.Variants, 2)
+	require.Len(t, m.Measured(), 2)
 	for i, shards := range []int{8, 16} {
 		assert.Equal(t, &storeSettings{Shards: shards}, m.Variants[i].Settings.SystemSettings())
 		assert.NotContains(t, m.Variants[i].Config, "batching")
@@ -221,6 +221,7 @@ func TestAllConfigurationsOfStoresShareOneBaseline(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, m.Measured(), 5)
 	for _, v := range m.Measured()[1:] {
-		assert.Equal(t, "v01", v.BaselineID, v.Name)
+		assert.Equal(t, "v01", m.Design.GroupOf(v.ID).Baseline, v.Name)
+		assert.False(t, v.Baseline, v.Name)
 	}
 }

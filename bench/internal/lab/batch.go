@@ -18,6 +18,8 @@ type Job struct {
 	// Kind and Repetition are recorded in the trial. Each repetition has different keys and values.
 	Kind       string
 	Repetition int
+	// Baseline is the ID of the baseline of the variant's group, if that has one.
+	Baseline string
 	// Focus says what the trial is about.
 	Focus results.Focus
 	// Profile, if not nil, makes the trial take profiles. Its window replaces that of the batch.

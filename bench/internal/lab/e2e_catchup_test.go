@@ -6,10 +6,10 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/testsupport/runtest"
 	"raftlab/internal/testutil"
 )
 
@@ -70,7 +70,7 @@ func TestUtilizationIsThatOfTheCatchUp(t *testing.T) {
 		"link-bandwidth: 10Mbit/s, events: join at 1s":     "link 1→4",
 		"nic-bandwidth: 10Mbit/s, events: reconnect at 1s": "nic of node 1",
 	}, "link-bandwidth: 10Mbit/s, events: join at 1s") {
-		summary := analysis.Summarize(simulateEvents(t, data+fixed, "", true))
+		summary := runtest.Summarize(simulateEvents(t, data+fixed, "", true))
 		utilization := report.Resources(&summary.Variants[0]).Items[0]
 		assert.Regexp(t, "^"+want+" ([7-9].|100)% during the catch-up$", utilization.Value)
 	}
@@ -96,7 +96,7 @@ func TestFailedAndLateEventsCount(t *testing.T) {
 		{events: "kill 3 at 1s; restart killed at 4990ms"},
 	}) {
 		const fixed = "link-delay: 20ms, storage: wal, disk-delay: 20ms, rate: 10, arrivals: even, keys: 10, events: "
-		warnings := analysis.Summarize(simulateEvents(t, fixed+tt.events, "", true)).Warnings
+		warnings := runtest.Summarize(simulateEvents(t, fixed+tt.events, "", true)).Warnings
 		assert.Equal(t, tt.want != "", warnings.Has(results.WarnEventsFailed), tt.events)
 		assert.Contains(t, warnings.String(), tt.want)
 	}

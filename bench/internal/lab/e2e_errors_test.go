@@ -40,7 +40,7 @@ func TestPermanentErrorEndsTheRun(t *testing.T) {
 				})
 				run, _, err := tryExecute(t, c.source+"\nmeasure: {warmup: "+warmup+", duration: 1h, repetitions: 5}", nil)
 				require.ErrorContains(t, err, "the disk has no space")
-				assert.Len(t, run.Trials, len(run.Variants))
+				assert.Len(t, run.Trials, len(run.MeasuredVariants()))
 				maxPuts := c.accepted + experiment.DefaultSettings(targets).Load.Clients
 				assert.LessOrEqual(t, len(store.arrivals["put"]), maxPuts, "puts were retried")
 				assert.NotContains(t, run.Warnings.String(), "left in the store")

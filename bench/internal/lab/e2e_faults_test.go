@@ -8,9 +8,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study"
+	"raftlab/bench/internal/testsupport/runtest"
 	"raftlab/internal/testutil"
 	"raftlab/transport"
 )
@@ -39,7 +39,7 @@ func TestDowntimeBeyondWindow(t *testing.T) {
 	if trial.AckedKeys == 0 || trial.VerifiedKeys != 0 || trial.Unverified != "no quorum: 1 of 3 nodes are running" {
 		t.Errorf("%d of %d keys read back: %q", trial.VerifiedKeys, trial.AckedKeys, trial.Unverified)
 	}
-	v := analysis.Summarize(run).Variants[0]
+	v := runtest.Summarize(run).Variants[0]
 	assert.False(t, v.Failed)
 	assert.EqualValues(t, 1, v.Metrics[results.MetricDowntime].N)
 	assert.InDelta(t, float64(trial.Failed()), v.Metrics[results.MetricFailedOps].Center, 0)

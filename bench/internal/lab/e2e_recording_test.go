@@ -13,6 +13,7 @@ import (
 
 	"raftlab/bench/internal/recording"
 	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study/all"
 	"raftlab/internal/simnet"
 )
@@ -24,7 +25,7 @@ func record(t *testing.T, settings string) (*recording.Recording, *report.Report
 	_, _, err := tryExecute(t, "fixed: {topology: simulated, cores: 0, keys: 4, "+settings+"}\n"+
 		"measure: {warmup: 100ms, duration: 500ms, repetitions: 1}", func(o *options) {
 		dir = o.Dir.Path
-		o.run.Experiment.Plain = true
+		o.run.Design.Kind = results.RunLoad
 	})
 	require.NoError(t, err)
 	r, err := all.Load(dir)

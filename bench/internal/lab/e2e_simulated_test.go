@@ -162,6 +162,11 @@ vary: {link-delay: [10ms, 20ms]}
 baseline: {link-delay: 10ms}
 measure: {warmup: 100ms, duration: 50ms, repetitions: 1}`, func(o *options) {
 		o.experiment.Measure.DurationRange = experiment.AnyLength()
+		o.experiment.Kind = results.RunGate
+		gate, err := experiment.Expand(o.experiment)
+		require.NoError(t, err)
+		*o.matrix = *gate
+		o.run.Design = gate.Design
 		o.run.Experiment.MaxRegression = 0.1
 	})
 	require.NoError(t, err)
@@ -181,7 +186,9 @@ fixed: {topology: simulated, cores: 0, clients: 1, link-delay: 5ms}
 measure: {warmup: 0s, duration: 1h, interval: 100ms, repetitions: 2}`, func(o *options) {
 				dir = o.Dir.Path
 				o.ctx = ctx
-				o.run.Experiment.Plain = isPlain
+				if isPlain {
+					o.run.Design.Kind = results.RunLoad
+				}
 				o.show = func(p *study.Progress) {
 					if p.Interval.Offset >= 100*time.Millisecond {
 						cancel()

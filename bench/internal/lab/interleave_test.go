@@ -125,7 +125,10 @@ func TestScheduleRound(t *testing.T) {
 		measured := []stats.Slice{{Operations: opsPerS, Seconds: 1}}
 		trials = append(trials, &slicedTrial{trial: new(trial), shortSlices: measured})
 	}
-	trials[0].trial.variant.Baseline = true
+	for i, sliced := range trials {
+		sliced.trial.variant.ID = results.VariantID(i)
+		sliced.trial.job.Baseline = results.VariantID(0)
+	}
 
 	counts := make([]float64, len(trials))
 	order := rand.New(rand.NewPCG(1, 1))

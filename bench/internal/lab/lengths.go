@@ -75,10 +75,7 @@ type pairing struct {
 }
 
 func (j Job) pairing() pairing {
-	if j.Variant.Baseline {
-		return pairing{baseline: j.Variant.ID, repetition: j.Repetition}
-	}
-	return pairing{baseline: j.Variant.BaselineID, repetition: j.Repetition}
+	return pairing{baseline: j.Baseline, repetition: j.Repetition}
 }
 
 // recordLengths records the lengths that the trial has got, also for EqualLengths.

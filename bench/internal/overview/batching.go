@@ -38,7 +38,7 @@ func presentBatching(r *report.Report) finding {
 	tables := doc.Section{Attached: true}
 	for _, c := range comparisonsOf(r) {
 		load := phrase.Clients(c.baseline.Variant.Config["clients"])
-		if len(r.Summary.Results) > 1 {
+		if len(r.Answer.Results) > 1 {
 			load = r.Heading(c.result)
 		}
 		t := c.table("with "+load, nameWithDefault, "ops/s", c.latency(), tableColumn{heading: "CPU per put", metric: cpu})

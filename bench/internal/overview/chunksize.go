@@ -17,17 +17,16 @@ import (
 func pointlessChunkSizes(m *experiment.Matrix) string {
 	s := &m.Variants[0].Settings
 	var sizes []setting.Size
-	isCompared := false
 	for _, v := range m.Measured() {
 		sizes = append(sizes, v.Settings.Node.ChunkSize)
-		isCompared = isCompared || v.BaselineID != ""
 	}
 	slices.Sort(sizes)
+	hasDefault := slices.ContainsFunc(m.Variants, func(v experiment.Variant) bool { return v.Baseline })
 	minValueSize := sizes[min(1, len(sizes)-1)]
 	switch {
 	case !slices.Contains(m.Axes, "chunk-size"):
 		return "chunk-size=" + s.Get("chunk-size") + " leaves no sizes to compare"
-	case !isCompared && len(m.Skipped) > 0:
+	case (!hasDefault || !m.Design.Compares()) && len(m.Skipped) > 0:
 		return m.Skipped[0].Reason
 	case s.Cluster.Nodes == 1:
 		return "nodes=1 has no follower to send chunks to"
@@ -62,7 +61,7 @@ func chunkSizeChart(c comparison) *chart.Chart {
 		return nil
 	}
 	curve := &c.Summary.Curves[0]
-	plot := report.PrimaryCurveChart(curve)
+	plot := report.PrimaryCurveChart(c.Report, curve)
 	if plot == nil {
 		return nil
 	}
@@ -82,10 +81,10 @@ func chunkSizeChart(c comparison) *chart.Chart {
 }
 
 // nameChunkSize names a variant in a sentence about chunk sizes.
-func nameChunkSize(v *results.Variant) string { return v.Config["chunk-size"] }
+func nameChunkSize(v, _ *results.Variant) string { return v.Config["chunk-size"] }
 
 // nameCodec names the codec, whose buffer pool decides which chunk sizes are slow.
-func nameCodec(v *results.Variant) string { return "with codec=" + v.LeaderSetting("codec") }
+func nameCodec(v, _ *results.Variant) string { return "with codec=" + v.LeaderSetting("codec") }
 
 // describeCliff explains why chunks of 64KiB are slower than both smaller and larger ones, if they are
 // and grpc-go's buffer pool is in use. See "The cliff above 32 KiB" in docs/chunking.md.
@@ -95,7 +94,8 @@ func describeCliff(c comparison) string {
 		return ""
 	}
 	v := above[0]
-	isDip := v.Verdict == stats.Worse && v.Ratio.Center < below[0].Ratio.Center
+	change := c.ComparisonOf(v.Variant.ID)
+	isDip := change.Verdict == stats.Worse && change.Ratio.Center < c.ComparisonOf(below[0].Variant.ID).Ratio.Center
 	if !isDip || v.Variant.Config["codec"] != "proto" {
 		return ""
 	}

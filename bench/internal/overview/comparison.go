@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/doc/chart"
@@ -14,12 +15,12 @@ import (
 )
 
 // This file has what the parts share that compare some variants. They word the advice of the
-// analysis, and compare nothing themselves.
+// judge, and compare nothing themselves.
 
 // comparison is one result of such a run.
 type comparison struct {
 	*report.Report
-	result   *analysis.Result
+	result   *judge.Result
 	baseline *analysis.VariantSummary
 	variants []*analysis.VariantSummary // those that worked, in the order of the experiment
 }
@@ -27,10 +28,10 @@ type comparison struct {
 // comparisonsOf returns the results of a run in which any variant worked.
 func comparisonsOf(r *report.Report) []comparison {
 	var all []comparison
-	for i := range r.Summary.Results {
-		result := &r.Summary.Results[i]
+	for i := range r.Answer.Results {
+		result := &r.Answer.Results[i]
 		variants := slices.DeleteFunc(report.WorkingVariants(r), func(v *analysis.VariantSummary) bool {
-			return !slices.Contains(result.Variants, v.Variant.ID)
+			return !slices.Contains(result.Variants(), v.Variant.ID)
 		})
 		if len(variants) > 0 {
 			baseline := r.Variant(cmp.Or(result.Baseline, variants[0].Variant.ID))
@@ -47,7 +48,7 @@ func comparing(present func(comparison) finding) func(*report.Report) finding {
 		switch {
 		case len(all) == 0:
 			return finding{}
-		case len(r.Summary.Results) > 1: // one table would invite comparisons across its loads
+		case len(r.Answer.Results) > 1: // one table would invite comparisons across its loads
 			return finding{reason: "This run has several loads, which its own report shows: " + r.Dir}
 		}
 		return present(all[0])
@@ -62,7 +63,7 @@ func (c comparison) with(name, value string) []*analysis.VariantSummary {
 }
 
 func (c comparison) avoids(v *analysis.VariantSummary) bool {
-	return c.result.Advice.Avoids(v.Variant.ID)
+	return c.result.Avoids(v.Variant.ID)
 }
 
 // avoidsAll reports whether there are any variants, and the advice is against each of them.
@@ -73,17 +74,17 @@ func (c comparison) avoidsAll(variants []*analysis.VariantSummary) bool {
 
 // recommendsDefault reports whether the variant with the default settings is among the good ones.
 func (c comparison) recommendsDefault() bool {
-	return c.baseline.Variant.Baseline && c.result.Advice.IsGood(c.baseline.Variant.ID)
+	return c.baseline.Variant.Baseline && c.result.Recommends(c.baseline.Variant.ID)
 }
 
 // advice says which variants to use and to avoid, or why that is unknown. It is the conclusion of the
 // run's own report without the figures that the table has.
 func (c comparison) advice() string {
 	switch c.result.Kind {
-	case analysis.UseGood, analysis.KeepBaseline, analysis.AvoidLosers:
+	case judge.UseGood, judge.KeepBaseline, judge.AvoidLosers:
 		return phrase.Join(" ", c.Recommend(c.result)+".", c.DescribeUndecided(c.result),
 			c.StateEvidenceBeyondTable(c.result))
-	case analysis.Inconclusive:
+	case judge.Inconclusive:
 		return "Inconclusive: " + c.WhyUndecided(c.result) + "."
 	default:
 		return phrase.Join(" ", compare.Conclude(c.Report, c.result), c.ExplainUnexercised(c.result))
@@ -119,7 +120,7 @@ func (c comparison) table(
 		}
 	}
 	for _, v := range c.variants {
-		change, interval := changeCells(v)
+		change, interval := c.changeCells(v)
 		row := []string{label(v), cell(v, c.result.Metric), doc.Bar(c.length(v), c.maxLength(), barWidth), change, interval}
 		for _, other := range others {
 			row = append(row, cell(v, other.metric))
@@ -184,18 +185,21 @@ func nameWithDefault(v *analysis.VariantSummary) string {
 	return v.NameInGroup
 }
 
-// changeCells returns a variant's change against its baseline, or the verdict if the change is not
+// changeCells returns a variant's change against the baseline, or the verdict if the change is not
 // significant, and its confidence interval.
-func changeCells(v *analysis.VariantSummary) (change, interval string) {
-	if v.Variant.Baseline {
+func (c comparison) changeCells(v *analysis.VariantSummary) (change, interval string) {
+	if v == c.baseline {
 		return "", "baseline"
 	}
-	if bound := v.BestCase; bound != nil {
-		return phrase.Delta(bound.Ratio), phrase.Bound(bound)
+	comparison := c.ComparisonOf(v.Variant.ID).OrBestCase()
+	switch ratio := comparison.Ratio; {
+	case comparison.IsBound:
+		return phrase.Delta(ratio), phrase.Bound(comparison)
+	case ratio.Significant():
+		return phrase.Delta(ratio), phrase.DeltaBounds(ratio)
+	case ratio.N > 0 && !ratio.HasInterval():
+		return phrase.Tentative(ratio), doc.Missing
+	default:
+		return phrase.Verdict(ratio), cmp.Or(phrase.DeltaBounds(ratio), doc.Missing)
 	}
-	change = phrase.Verdict(v.Ratio)
-	if v.Ratio.Significant() {
-		change = phrase.Delta(v.Ratio)
-	}
-	return change, cmp.Or(phrase.DeltaBounds(v.Ratio), doc.Missing)
 }

@@ -30,7 +30,7 @@ var wordedSettings = []string{
 func describeConditions(r *report.Report) string {
 	v := r.Run.MeasuredVariants()[0]
 	load := ""
-	if len(r.Summary.Results) == 1 || slices.Equal(r.ConditionAxes(), []string{"clients"}) {
+	if len(r.Answer.Results) == 1 || slices.Equal(r.ConditionAxes(), []string{"clients"}) {
 		load = describeLoad(r, v)
 	}
 	others := slices.DeleteFunc(slices.Sorted(maps.Keys(r.Run.Experiment.BuiltIn)), func(name string) bool {

@@ -1,101 +1,437 @@
 package overview
 
 import (
+	"encoding/csv"
 	"encoding/json"
+	"fmt"
 	"html"
+	"math"
 	"math/rand/v2"
+	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/judge"
+	"raftlab/bench/internal/lab"
+	"raftlab/bench/internal/recording"
 	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study/all"
+	"raftlab/bench/internal/study/compare"
+	"raftlab/bench/internal/testsupport/labtest"
 	"raftlab/bench/internal/testsupport/runtest"
 )
 
-// ownWords holds the advice that parts give in their own words, and what that claims about a variant.
-var ownWords = map[string]func(*results.Variant, *analysis.Advice) bool{
-	"Keep the default's large, pipelined appends": func(v *results.Variant, advice *analysis.Advice) bool {
-		return !v.Baseline || advice.IsGood(v.ID)
-	},
-	"Send the chunks on a stream": func(v *results.Variant, advice *analysis.Advice) bool {
-		isUnary := v.Config["peer-transport"] == "unary"
-		return advice.Avoids(v.ID) == isUnary && (!v.Baseline || advice.IsGood(v.ID))
-	},
-	"use chunking=paced with": func(v *results.Variant, advice *analysis.Advice) bool {
-		return advice.IsGood(v.ID) == (v.Config["chunking"] == "paced")
-	},
-}
-
-// disturb returns a copy of a run in which one variant is faster by a factor, with noise of up to ±spread/2.
-func disturb(run *results.Run, id string, factor, spread float64) *results.Run {
-	random := rand.New(rand.NewPCG(1, 1))
-	disturbed := *run
-	disturbed.Trials = slices.Clone(run.Trials)
-	return runtest.EditTrials(&disturbed, id, func(t *results.Trial) {
-		speedup := factor * (1 + spread*(random.Float64()-0.5))
-		t.OpsPerS *= speedup
-		t.BytesPerS *= speedup
-	})
-}
-
-// Whichever variant wins, loses or is noisy, the overview gives the advice of its JSON. Package compare
-// has the same law for the report of a run.
-func TestTextAndJSONAgree(t *testing.T) {
-	for part, run := range map[string]*results.Run{
-		BatchingID:     simulateBatching(t, nil),
-		AppendSizeID:   simulateAppendSizes(t),
-		MessageLimitID: simulateLimits(t, 0.02),
-		ChunkSizeID:    simulateBuiltIn(t, "chunk-size-short", nil, func(map[string]string) float64 { return 50 }),
-		MixedSizesID:   simulateMixedSizes(t),
-	} {
-		run.Trials = slices.DeleteFunc(run.Trials, func(t results.Trial) bool {
-			return t.Repetition > 6 || run.Variant(t.Variant).Role == results.RoleAA
-		})
-		runtest.EditTrials(run, "", func(t *results.Trial) { t.Histograms = nil }) // they are slow to merge
-		for i, v := range run.MeasuredVariants() {
-			if testing.Short() && i > 0 && !v.Baseline {
-				continue
-			}
-			checkAgreement(t, part, disturb(run, v.ID, 1.5, 0))
-			checkAgreement(t, part, disturb(run, v.ID, 0.5, 0))
-			checkAgreement(t, part, disturb(run, v.ID, 1, 0.8))
+// Every output of a run has the same pair and the same verdict. The law takes the answer from results.json,
+// and reads all other outputs as a user would. It is in this package because the overview is one of them.
+func TestOutputsHaveOneAnswer(t *testing.T) {
+	const measure = "\nmeasure: {repetitions: 4, slices: long}"
+	experiments := []struct{ name, source, part string }{
+		{name: "values", source: "vary: {conns: [1, 2, 3, 4]}\nbaseline: {conns: 2}" + measure},
+		{name: "two settings", source: "vary: {conns: [1, 2], gogc: [100, 200]}" + measure},
+		{name: "two loads", source: "vary: {clients: [8, 9], conns: [1, 2, 3]}" + measure},
+		{name: "six loads", source: "vary: {clients: [4, 5, 6, 7, 8, 9], conns: [1, 2]}" + measure},
+		{name: "a mix", source: "fixed: {large-value-size: 64KiB, rate: 500}\nvary: {conns: [1, 2, 3]}" + measure},
+		{name: "guarantees", source: "vary: {nodes: [3, 5, 7]}" + measure},
+		{name: "descriptive", source: "vary: {conns: [1, 2, 3]}\ndescriptive: true\npairs: [{conns: [2, 3]}]" + measure},
+		{name: "batching", source: "batching-short", part: BatchingID},
+		{name: "appends", source: "append-size-short", part: AppendSizeID},
+		{name: "limits", source: "message-limit-short", part: MessageLimitID},
+		{name: "chunk sizes", source: "chunk-size-short", part: ChunkSizeID},
+		{name: "mixed sizes", source: "mixed-sizes-short", part: MixedSizesID},
+	}
+	seeds := runtest.Simulations("RAFTLAB_RUNS", 24)
+	if testing.Short() {
+		seeds = 3
+	}
+	for _, e := range experiments {
+		for seed := range uint64(seeds) {
+			t.Run(fmt.Sprint(e.name, "/", seed), func(t *testing.T) {
+				t.Parallel()
+				o := readOutputs(t, recordRandomRun(t, e.source, seed))
+				o.checkAnswer(t)
+				o.checkConclusions(t)
+				o.checkTables(t)
+				o.checkCSV(t)
+				o.checkDiagramAndProfiles(t)
+				if e.part != "" {
+					o.checkOverview(t, e.part)
+				}
+			})
 		}
 	}
 }
 
-func checkAgreement(t *testing.T, part string, run *results.Run) {
+// behavior is how the trials of a variant turn out.
+type behavior struct {
+	opsPerS, tailMs, noise float64
+	fails                  bool
+}
+
+// recordRandomRun carries out an experiment in a lab whose variants win, lose, scatter and fail at random, and
+// returns its directory. The baseline fails under every third seed.
+func recordRandomRun(t *testing.T, source string, seed uint64) string {
 	t.Helper()
-	o := &Overview{Runs: map[string]*report.Report{part: all.NewReport(part, run)}}
-	var encoded strings.Builder
-	require.NoError(t, report.WriteJSON(&encoded, o.Reports()))
-	var decoded struct {
-		Results []struct {
-			Advice     analysis.Advice
-			Conclusion string
+	runner := labtest.NewRunner(t, compare.Study{}, source)
+	random := rand.New(rand.NewPCG(seed, 1))
+	draw := func(values ...float64) float64 { return values[random.IntN(len(values))] }
+	behaviors := map[string]behavior{} // an A/A control behaves like its original
+	for _, v := range runner.Matrix.Measured() {
+		behaviors[fmt.Sprint(v.Params)] = behavior{
+			opsPerS: draw(2000, 7000, 9500, 10000, 10000, 10000, 15000),
+			tailMs:  draw(10, 10, 10, 10, 4, 40),
+			noise:   draw(0.003, 0.003, 0.003, 0.15),
+			fails:   seed%3 == 2 && v.ID == runner.Matrix.Design.Groups[0].Baseline || random.IntN(30) == 0,
 		}
+	}
+
+	l := labtest.Lab{Complete: func(j lab.Job, trial *results.Trial) {
+		b := behaviors[fmt.Sprint(j.Variant.Params)]
+		scatter := func(x float64) float64 { return x * math.Exp(b.noise*random.NormFloat64()) }
+		trial.OpsPerS = scatter(b.opsPerS)
+		trial.BytesPerS = trial.OpsPerS * j.Variant.Settings.ValueSize.Mean()
+		trial.Operations = uint64(trial.OpsPerS)
+		trial.Response = map[string]results.Latency{}
+		for _, op := range append(j.Variant.ReportedOperations(), results.AllOperations) {
+			p99 := scatter(b.tailMs * 1e6)
+			trial.Response[op] = results.Latency{Count: trial.Operations, MeanNs: 1e6, P50Ns: 1e6, P99Ns: int64(p99)}
+		}
+		if runner.Experiment.Measure.Repetitions < 4 { // the experiment relies on short slices
+			trial.ShortSlices = &results.ShortSlices{Group: j.Repetition, Count: 20, LogVariance: b.noise * b.noise}
+		}
+		if j.RecordingBudget > 0 {
+			trial.Recording = j.Variant.ID + ".json.gz"
+		}
+		if b.fails {
+			trial.Downgrade(results.OutcomeFailed, "broken")
+		}
+	}}
+	l.Run(t, runner)
+
+	messages := &recording.Recording{
+		End: time.Second, Nodes: []uint64{1}, Requests: []recording.Request{{Class: "put", End: time.Millisecond}},
+	}
+	for _, v := range runner.Matrix.Measured() {
+		require.NoError(t, results.WriteFile(filepath.Join(l.Dir, v.ID+".json.gz"), messages.Write))
+	}
+	return l.Dir
+}
+
+// statedResult is a result as results.json has it.
+type statedResult struct {
+	judge.Result
+
+	Conclusion string
+}
+
+// outputs holds what a recorded run says. Its texts have single spaces between all words.
+type outputs struct {
+	report               *report.Report
+	results              []statedResult
+	overall              *statedResult
+	terminal, page, text string // text is the page without its markup
+}
+
+var markup = regexp.MustCompile(`<[^>]*>`)
+
+func unwrapped(text string) string { return strings.Join(strings.Fields(text), " ") }
+
+func readOutputs(t *testing.T, dir string) *outputs {
+	t.Helper()
+	r, err := all.Load(dir)
+	require.NoError(t, err)
+	var encoded, page strings.Builder
+	require.NoError(t, report.WriteJSON(&encoded, []*report.Report{r}))
+	require.NoError(t, report.Page(r).WriteHTML(&page))
+	var decoded struct {
+		Results []statedResult
+		Overall *statedResult
 	}
 	require.NoError(t, json.Unmarshal([]byte(encoded.String()), &decoded))
+	return &outputs{
+		report:   r,
+		results:  decoded.Results,
+		overall:  decoded.Overall,
+		terminal: unwrapped(report.Digest(r).Text()),
+		page:     page.String(),
+		text:     unwrapped(html.UnescapeString(markup.ReplaceAllString(page.String(), " "))),
+	}
+}
 
-	text := strings.Join(strings.Fields(o.Digest().Text()), " ")
-	page := html.UnescapeString(renderPage(t, o))
-	for _, result := range decoded.Results {
+// stated returns all results, including the overall one.
+func (o *outputs) stated() []statedResult {
+	if o.overall != nil {
+		return append([]statedResult{*o.overall}, o.results...)
+	}
+	return o.results
+}
+
+// checkAnswer checks that the rows, the advice and the pair of each result support each other.
+func (o *outputs) checkAnswer(t *testing.T) {
+	t.Helper()
+	for _, result := range o.results {
+		works := func(id string) bool { return o.report.Variant(id).Worked() }
+		if i := slices.IndexFunc(result.Variants(), works); i >= 0 {
+			assert.Equal(t, result.Rows[i].Variant, result.Baseline, "the first variant that works")
+		}
+		for _, c := range result.Comparisons() {
+			assert.Equal(t, result.Baseline, c.Baseline)
+			if loser := c.Variant; c.Matters() && result.Kind != judge.Described && result.Kind != judge.TradeOff {
+				if c.Speedup() > 1 {
+					loser = c.Baseline
+				}
+				assert.True(t, result.Avoids(loser) || len(c.Secondary()) > 0, "only a tail makes up for %+v", c)
+			}
+		}
+		if good := result.With(judge.Use); len(good) > 0 && result.Measured > 1 {
+			assert.True(t, result.Recommends(result.Pair.Variant) || result.Recommends(result.Pair.Baseline))
+			assert.True(t, result.Recommends(result.Baseline) || result.Pair.Baseline == result.Baseline)
+		}
+	}
+	if o.overall == nil {
+		return
+	}
+	for _, result := range o.results {
+		for _, row := range result.Rows {
+			switch overall := o.overall.RowLike(o.report.Run, row.Variant); {
+			case result.Kind == judge.NoData:
+			case overall.Advice == judge.Use:
+				assert.Equal(t, judge.Use, row.Advice, "%s must be good under every load", row.Variant)
+			case row.Advice == judge.Avoid:
+				assert.True(t, overall.Advice != judge.Undecided || overall.Reason == judge.ReasonTradeOff, row.Variant)
+			}
+		}
+	}
+}
+
+var (
+	useClause   = regexp.MustCompile(`(?:^|loads: )(?:Use|Keep) ([^;.]+)`)
+	avoidClause = regexp.MustCompile(`(?:; a|A)void ([^;.]+)`)
+	separator   = regexp.MustCompile(`, | or | and `)
+	pairClause  = regexp.MustCompile(`[Cc]ompared with ([^,]+), ([^,]+?) (?:raises|lowers|changes|is) `)
+)
+
+// isNamed reports whether a name in a sentence stands for a variant. It may lack the name of a setting.
+func (o *outputs) isNamed(id, name string) bool {
+	full := o.report.Variant(id).NameInGroup
+	return full == name || !strings.Contains(name, "=") && strings.HasSuffix(full, "="+name)
+}
+
+// checkConclusions checks the advice and the pair of each sentence.
+func (o *outputs) checkConclusions(t *testing.T) {
+	t.Helper()
+	for i, result := range o.stated() {
+		text := result.Conclusion
+		if result.Kind != judge.SingleVariant {
+			assert.Contains(t, o.text, text)
+		}
+		if o.overall == nil && len(o.results) <= report.MaxDetailedResults || i == 0 {
+			assert.Contains(t, o.terminal, text)
+		}
+
+		for advice, clause := range map[judge.Advice]*regexp.Regexp{judge.Use: useClause, judge.Avoid: avoidClause} {
+			rows := result.With(advice)
+			match := clause.FindStringSubmatch(text)
+			require.Equal(t, len(rows) > 0, match != nil, "%s in %q", advice, text)
+			if match == nil || strings.Contains(match[1], " other variant") {
+				continue
+			}
+			names := separator.Split(match[1], -1)
+			assert.Len(t, names, len(rows), text)
+			for _, row := range rows {
+				assert.True(t, slices.ContainsFunc(names, func(name string) bool { return o.isNamed(row.Variant, name) }), text)
+			}
+		}
+
+		pair := result.Pair
+		if pair == nil || !pair.HasEvidence() {
+			continue
+		}
+		assert.Contains(t, text, o.figureOf(pair), "the figure of the pair")
+		matches := pairClause.FindAllStringSubmatch(text, -1)
+		if result.Kind != judge.TradeOff { // which leads with the sides of the trade-off
+			require.NotEmpty(t, matches, text)
+			assert.True(t, o.isNamed(pair.Baseline, matches[0][1]) && o.isNamed(pair.Variant, matches[0][2]),
+				"%q should begin with %s against %s", text, pair.Variant, pair.Baseline)
+		}
+	}
+}
+
+// figureOf returns what a sentence or a table must say of a comparison that has evidence.
+func (*outputs) figureOf(c *analysis.Comparison) string {
+	if c.Significant() {
+		return phrase.Delta(c.Ratio)
+	}
+	if c.Ratio.Equivalent() {
+		return "equivalent"
+	}
+	return "inconclusive"
+}
+
+// checkTables checks the change in each row, in the terminal and on the page.
+func (o *outputs) checkTables(t *testing.T) {
+	t.Helper()
+	good := 0
+	for _, result := range o.results {
+		good += len(result.With(judge.Use))
+		for _, c := range result.Comparisons() {
+			if !c.Ratio.HasInterval() {
+				continue
+			}
+			cell := o.figureOf(&c) + " " + phrase.DeltaBounds(c.Ratio)
+			assert.Contains(t, o.terminal, cell, c.Variant)
+			_, row, _ := strings.Cut(o.page, `id="`+c.Variant+`"`)
+			row, _, _ = strings.Cut(row, "</tr>")
+			assert.Contains(t, unwrapped(html.UnescapeString(markup.ReplaceAllString(row, " "))), cell, c.Variant)
+		}
+	}
+	assert.Equal(t, good, strings.Count(o.page, `<tr class="best"`))
+}
+
+// checkCSV checks the baseline, the verdict, the advice and the pair of each variant.
+func (o *outputs) checkCSV(t *testing.T) {
+	t.Helper()
+	var encoded strings.Builder
+	require.NoError(t, report.WriteCSV(&encoded, []*report.Report{o.report}))
+	records, err := csv.NewReader(strings.NewReader(encoded.String())).ReadAll()
+	require.NoError(t, err)
+	cell := func(id, heading string) string {
+		label := o.report.Run.Variant(id).Label()
+		row := slices.IndexFunc(records, func(r []string) bool { return slices.Contains(r[:5], label) })
+		if column := slices.Index(records[0], heading); column >= 0 {
+			return records[row][column]
+		}
+		return ""
+	}
+	for _, result := range o.results {
+		for _, row := range result.Rows {
+			id := row.Variant
+			assert.Equal(t, row.Advice == judge.Use, cell(id, "advice") == "use", id)
+			assert.Equal(t, row.Advice == judge.Avoid, cell(id, "advice") == "avoid", id)
+			isPaired := result.Pair != nil && (id == result.Pair.Variant || id == result.Pair.Baseline)
+			assert.Equal(t, isPaired, cell(id, "deciding pair") == "yes", id)
+			if c := row.Comparison; c != nil && c.Ratio.N > 0 {
+				assert.Equal(t, string(c.Verdict), cell(id, "verdict"), id)
+				assert.Equal(t, o.report.Run.Variant(result.Baseline).Label(), cell(id, "baseline"), id)
+			}
+		}
+	}
+}
+
+var drawnFile = regexp.MustCompile(`(v\d+)\.json\.gz`)
+
+// checkDiagramAndProfiles checks that both are about the same deciding pair: the overall one, if there is one.
+func (o *outputs) checkDiagramAndProfiles(t *testing.T) {
+	t.Helper()
+	var pairs [][]string
+	for _, result := range o.stated() {
+		if pair := result.Pair; pair != nil && pair.Problem == nil {
+			pairs = append(pairs, []string{pair.Baseline, pair.Variant})
+			if result.Loads > 0 {
+				break
+			}
+		}
+	}
+	if len(pairs) == 0 {
+		return
+	}
+
+	var drawn, profiled []string
+	for _, match := range drawnFile.FindAllStringSubmatch(o.text, -1) {
+		drawn = append(drawn, match[1])
+	}
+	assert.Contains(t, pairs, drawn)
+	panels := report.SequenceDiagrams(o.report)[0].Panels
+	run := o.report.Run
+	for i, id := range drawn {
+		for _, axis := range results.ChangedAxes(run.Experiment.Axes, run.Variant(drawn[0]), run.Variant(drawn[1])) {
+			assert.Contains(t, panels[i].Title, run.Variant(id).Params[axis])
+		}
+	}
+
+	for _, trial := range run.TrialsOf("", results.TrialProfile) {
+		profiled = append(profiled, trial.Variant)
+	}
+	if run.Experiment.Measure["profile-duration"] != "0s" {
+		assert.Equal(t, drawn, profiled)
+	}
+}
+
+// ownWords holds the advice that parts give in their own words, and what that claims about a variant.
+var ownWords = map[string]func(*results.Variant, judge.Advice) bool{
+	"Keep the default's large, pipelined appends": func(v *results.Variant, advice judge.Advice) bool {
+		return !v.Baseline || advice == judge.Use
+	},
+	"Send the chunks on a stream": func(v *results.Variant, advice judge.Advice) bool {
+		isUnary := v.Config["peer-transport"] == "unary"
+		return advice == judge.Failed || (advice == judge.Avoid) == isUnary && (!v.Baseline || advice == judge.Use)
+	},
+	"use chunking=paced with": func(v *results.Variant, advice judge.Advice) bool {
+		return (advice == judge.Use) == (v.Config["chunking"] == "paced")
+	},
+}
+
+// checkOverview checks the advice of a part, and its line in the summary.
+func (o *outputs) checkOverview(t *testing.T, id string) {
+	t.Helper()
+	part := Parts[slices.IndexFunc(Parts, func(p Part) bool { return p.ID == id })]
+	overview := &Overview{Runs: map[string]*report.Report{id: o.report}}
+	text := unwrapped(overview.Digest().Text())
+	page := html.UnescapeString(renderPage(t, overview))
+	var loads []judge.Result
+	for _, result := range o.results {
+		loads = append(loads, result.Result)
 		want, _, _ := strings.Cut(result.Conclusion, ". ")
 		for words, holdsFor := range ownWords {
 			if !strings.Contains(text, words) {
 				continue
 			}
 			want = words
-			for _, v := range run.MeasuredVariants() {
-				assert.True(t, holdsFor(v, &result.Advice), "%q is wrong about %s: %s", words, v.Name, result.Conclusion)
+			for _, row := range result.Rows {
+				assert.True(t, holdsFor(o.report.Run.Variant(row.Variant), row.Advice), "%q: %s", words, result.Conclusion)
 			}
 		}
-		assert.Contains(t, text, want)
-		assert.Contains(t, page, want)
+		if result.Measured > 1 {
+			assert.Contains(t, text, want)
+			assert.Contains(t, page, want)
+		}
 	}
+
+	line := overview.summarize(part)
+	if part.topic == "" || len(o.report.Findings.Failures) > 0 {
+		return
+	}
+	assert.Contains(t, text, line)
+	result := judge.Combine(o.report.Run, loads)
+	if result.Kind == judge.Inconclusive {
+		assert.Contains(t, line, "Inconclusive")
+		return
+	}
+	pair := result.Pair
+	names := summaryLine{Report: o.report, part: part}
+	variant := regexp.QuoteMeta(names.name(pair.Variant, pair.Baseline))
+	baseline := regexp.QuoteMeta(names.name(pair.Baseline, pair.Variant))
+	claim := line[strings.LastIndex(line[:len(line)-1], ". ")+1:]
+	assert.Regexp(t, variant, claim)
+	if pair.Significant() && pair.Ratio.Center < 2 {
+		assert.Contains(t, claim, " "+strings.TrimLeft(humanize.Delta(pair.Ratio.Center), "+-"))
+	}
+	says := func(verb, name string) bool {
+		return regexp.MustCompile(`(?i)\b` + verb + " " + name + "[;.]").MatchString(claim)
+	}
+	adviceOn := func(id string) judge.Advice { return result.RowLike(o.report.Run, id).Advice }
+	assert.Equal(t, result.Kind == judge.TradeOff, strings.Contains(claim, "trade-off"), claim)
+	assert.Equal(t, len(result.With(judge.Use)) > 0, says("keep", baseline) || says("use", variant), claim)
+	assert.True(t, !says("keep", baseline) || adviceOn(pair.Baseline) == judge.Use, claim)
+	assert.True(t, !says("use", variant) || adviceOn(pair.Variant) == judge.Use, claim)
+	assert.True(t, !says("avoid", variant) || adviceOn(pair.Variant) == judge.Avoid, claim)
 }

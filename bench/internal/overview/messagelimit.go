@@ -1,8 +1,8 @@
 package overview
 
 import (
-	"fmt"
 	"slices"
+	"strings"
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/experiment"
@@ -39,14 +39,9 @@ func presentLimits(c comparison) finding {
 		advice: c.advice(),
 	}
 	if len(streams) > 0 && c.recommendsDefault() && c.avoidsAll(rpcs) && !slices.ContainsFunc(streams, c.avoids) {
-		describe := func(v *analysis.VariantSummary) string {
-			return value(v, c.result.Metric) + " under a limit of " + v.Variant.Config[limitSetting]
-		}
 		f.advice = "Send the chunks on a stream, and keep gRPC's default limit of " +
 			c.baseline.Variant.Config[limitSetting] + "."
-		f.reason = fmt.Sprintf(
-			"A stream carried %s. Unary RPCs wait a round trip after each chunk, and carried only %s.",
-			describe(streams[0]), describe(rpcs[len(rpcs)-1]))
+		f.reason = "Unary RPCs wait a round trip after each chunk."
 	}
 	return f
 }
@@ -82,18 +77,37 @@ func limitsChart(c comparison) *chart.Chart {
 	return plot
 }
 
-// nameLimit names a variant in a sentence about size limits.
-func nameLimit(v *results.Variant) string {
-	if v.LeaderSetting("peer-transport") == "unary" {
-		return v.Config[limitSetting] + " (unary RPCs)"
+// nameLimit names a variant in a sentence by what sets it apart from another: its limit, its transport or both.
+func nameLimit(v, other *results.Variant) string {
+	switch {
+	case !v.DiffersIn("peer-transport", other):
+		return v.Config[limitSetting]
+	case !v.DiffersIn(limitSetting, other):
+		return nameTransport(v)
 	}
-	return v.Config[limitSetting] + " (streamed)"
+	return nameTransport(v) + " under a limit of " + v.Config[limitSetting]
 }
 
-// describeTransport says how a variant sends its chunks.
-func describeTransport(v *results.Variant) string {
+// scopeOfLimit names the transport or the limit that two variants share, or returns "".
+func scopeOfLimit(v, other *results.Variant) string {
+	switch {
+	case !v.DiffersIn("peer-transport", other):
+		return "with " + nameTransport(v)
+	case !v.DiffersIn(limitSetting, other):
+		return "under a limit of " + v.Config[limitSetting]
+	}
+	return ""
+}
+
+// nameTransport names a variant's transport in a sentence.
+func nameTransport(v *results.Variant) string {
 	if v.LeaderSetting("peer-transport") == "unary" {
 		return "one RPC per chunk"
 	}
-	return "stream"
+	return "the stream"
+}
+
+// describeTransport says in a label how a variant sends its chunks.
+func describeTransport(v *results.Variant) string {
+	return strings.TrimPrefix(nameTransport(v), "the ")
 }

@@ -24,7 +24,7 @@ func pointlessMixedSizes(m *experiment.Matrix) string {
 }
 
 // nameChunking names a variant in a sentence. What pacing gains depends on the size of its chunks.
-func nameChunking(v *results.Variant) string {
+func nameChunking(v, _ *results.Variant) string {
 	return phrase.Settings(v.Config, []string{"chunking", "chunk-size"})
 }
 
@@ -32,7 +32,7 @@ func nameChunking(v *results.Variant) string {
 func presentMixedSizes(c comparison) finding {
 	large := tableColumn{heading: "large puts, p50", metric: results.CostToLarge("small-" + results.MetricP99)}
 	f := finding{table: c.table("strategy", nameWithDefault, "small puts, p99", large), advice: c.advice()}
-	if paced := c.with("chunking", "paced"); len(paced) > 0 && c.result.Advice.IsGood(paced[0].Variant.ID) &&
+	if paced := c.with("chunking", "paced"); len(paced) > 0 && c.result.Recommends(paced[0].Variant.ID) &&
 		c.avoids(c.baseline) {
 		f.advice = "If small and large puts share a slow link, use chunking=paced with " +
 			phrase.Setting("chunk-size", paced[0].Variant.Config["chunk-size"]) + "."

@@ -5,8 +5,8 @@ import (
 	"strconv"
 	"strings"
 
-	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/results"
@@ -43,7 +43,7 @@ func noiseLine(o *Overview) doc.Commands {
 
 // isTooImprecise reports whether a run lacks advice for a load because its confidence intervals are too wide.
 func isTooImprecise(r *report.Report) bool {
-	return slices.ContainsFunc(r.Summary.Results, func(result analysis.Result) bool {
-		return result.Kind == analysis.Inconclusive && len(result.Advice.UndecidedFor(analysis.ReasonImprecise)) > 0
+	return slices.ContainsFunc(r.Answer.Results, func(result judge.Result) bool {
+		return result.Kind == judge.Inconclusive && len(result.UndecidedFor(judge.ReasonImprecise)) > 0
 	})
 }

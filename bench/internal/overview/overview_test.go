@@ -52,11 +52,11 @@ func simulateBuiltIn(
 		Axes:        m.Axes,
 		Explicit:    set,
 		BuiltIn:     study.NewRun(e, m).Experiment.BuiltIn,
-		GroupBy:     e.GroupBy,
 		Metric:      e.Metric,
 		Repetitions: 12,
 		DurationS:   1,
 	})
+	b.Run.Design = m.Design
 	for _, v := range m.Variants {
 		b.Run.Variants = append(b.Run.Variants, v.Variant)
 		b.OpsPerS[v.ID] = opsPerS(v.Config)
@@ -310,7 +310,7 @@ func TestExplainsCliff(t *testing.T) {
 	present := comparing(presentChunkSizes)
 	assert.Contains(t, present(r).reason, "grpc-go's buffer pool")
 
-	r.Variant(c.Points[2].Variant).Verdict = stats.Inconclusive
+	r.ComparisonOf(c.Points[2].Variant).Verdict = stats.Inconclusive
 	assert.Empty(t, present(r).reason)
 
 	r = saveOverviewWith(t, t.TempDir(), map[string]string{"codec": "zero-copy"}, ChunkSizeID).Runs[ChunkSizeID]
@@ -498,7 +498,7 @@ func TestFlagsShortProfile(t *testing.T) {
 func TestChunkSizesFollowTheResult(t *testing.T) {
 	r := saveOverview(t, t.TempDir(), ChunkSizeID).Runs[ChunkSizeID]
 	defaults := experiment.DefaultSettings(nil)
-	baseline := r.Run.Variant(r.Summary.Results[0].Baseline)
+	baseline := r.Run.Variant(r.Answer.Results[0].Baseline)
 	require.Equal(t, defaults.Node.Effective().ChunkSize.String(), baseline.Params["chunk-size"])
 	r.Run.Trials = slices.DeleteFunc(r.Run.Trials, func(t results.Trial) bool {
 		return r.Run.Variant(t.Variant).Role == results.RoleAA

@@ -39,9 +39,12 @@ type Part struct {
 	// showsMessages adds a sequence diagram to the page. It suits the parts that a link or a disk limits.
 	showsMessages bool
 
-	topic string                        // labels the part's line in the summary; empty if it has none
-	scope func(*results.Variant) string // says where the choice in that line applies; nil for everywhere
-	name  func(*results.Variant) string // names a variant in that line; nil for its compared settings
+	// topic labels the part's line in the summary. It is empty if it has none.
+	topic string
+	// scope says where a sentence of that line about two variants applies. It is nil for everywhere.
+	scope func(v, other *results.Variant) string
+	// name names the first of them. It is nil for its compared settings.
+	name func(v, other *results.Variant) string
 }
 
 // finding is what a part shows of its run. Any field may be empty.
@@ -77,7 +80,7 @@ var Parts = []Part{
 		ID: MessageLimitID, Experiment: "message-limit-short", Pointless: pointlessLimits,
 		RecordedTime: 44 * time.Second,
 		title:        "Message-size limit", present: comparing(presentLimits), showsMessages: true,
-		topic: "Size limit", name: nameLimit,
+		topic: "Size limit", scope: scopeOfLimit, name: nameLimit,
 	},
 	{
 		ID: ChunkSizeID, Experiment: "chunk-size-short", Pointless: pointlessChunkSizes,
@@ -89,7 +92,7 @@ var Parts = []Part{
 		ID: MixedSizesID, Experiment: "mixed-sizes-short", Pointless: pointlessMixedSizes,
 		RecordedTime: 10 * time.Second,
 		title:        "Mixed value sizes", present: comparing(presentMixedSizes), showsMessages: true,
-		topic: "Mixed sizes", scope: func(*results.Variant) string { return "on a slow link" }, name: nameChunking,
+		topic: "Mixed sizes", scope: func(_, _ *results.Variant) string { return "on a slow link" }, name: nameChunking,
 	},
 }
 

@@ -1,12 +1,14 @@
 package overview
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
@@ -54,150 +56,109 @@ func (o *Overview) summarize(part Part) string {
 	case r.Findings.Incomplete != "":
 		return "No advice: the run is incomplete."
 	}
-	return chooser{Report: r, part: part, loads: comparisonsOf(r)}.choose()
-}
-
-// chooser reduces the advice for each load of a part to one choice. It compares nothing itself.
-type chooser struct {
-	*report.Report
-	part  Part
-	loads []comparison
-}
-
-// choose recommends a variant that is good under every load, if possible the default. Failing that, it keeps a
-// default that is good under some load, unless it loses to a variant that has no known drawback. If there
-// is nothing to recommend, it says what to avoid.
-func (c chooser) choose() string {
-	if len(c.loads) == 0 {
+	result := judge.Combine(r.Run, r.Answer.Results)
+	switch {
+	case result != nil:
+		return summaryLine{Report: r, part: part, result: result}.String()
+	case slices.ContainsFunc(r.Answer.Results, func(load judge.Result) bool { return load.Kind == judge.NotExercised }):
+		return "No advice: the load did not exercise the setting."
+	case len(report.WorkingVariants(r)) == 0:
 		return "No advice: there are no valid trials."
 	}
-	first := c.loads[0]
-	standard := first.baseline.Variant.ID
-	for _, id := range append([]string{standard}, analysis.VariantsOf(first.result.Advice.Good)...) {
-		if len(c.judgments(id, good)) == len(c.loads) {
-			return c.recommend(id)
+	return "No advice: the variants could not be compared."
+}
+
+// summaryLine words the result of a part over all its loads. It chooses and compares nothing itself.
+type summaryLine struct {
+	*report.Report
+	part   Part
+	result *judge.Result
+}
+
+// String states each declared pair, and then the advice with the deciding pair.
+func (l summaryLine) String() string {
+	var text string
+	for _, c := range l.result.Declared {
+		if c.HasEvidence() {
+			claim := l.name(c.Variant, c.Baseline) + " instead of " + l.name(c.Baseline, c.Variant) + " " + l.effect(&c)
+			text = phrase.Join(" ", text, l.sentence(&c, claim))
 		}
 	}
-
-	losses := c.judgments(standard, avoided)
-	if len(c.judgments(standard, good)) > 0 {
-		if len(losses) == 0 {
-			return c.recommend(standard) + " Some variants could not be ranked."
-		}
-		winner := losses[0].Evidence.Variant
-		if drawbacks := c.judgments(winner, avoided); len(drawbacks) > 0 {
-			return fmt.Sprintf("Keep %s; %s wins%s, but %s.",
-				c.name(standard), c.name(winner), c.under(winner), c.effect(drawbacks[0].Evidence))
-		}
-	}
-	if evidence := c.evidence(losses); evidence != nil {
-		name := c.name(evidence.Variant)
-		if len(losses) == 0 { // otherwise the evidence is about a variant that beats the default
-			return c.scoped("avoid " + name + "; it " + c.effect(evidence) + ".")
-		}
-		return c.scoped("there is no clear winner, but " + name + " " + c.effect(evidence) + ".")
-	}
-	switch first.result.Kind {
-	case analysis.TradeOff:
-		return "Trade-off: no variant is best in every respect."
-	case analysis.NotExercised:
-		return "No advice: the load did not exercise the setting."
-	case analysis.Inconclusive:
-		return "Inconclusive: " + c.WhyUndecided(first.result) + "."
-	default:
-		return "Inconclusive: no variant is known to suit every load."
-	}
+	return phrase.Join(" ", text, l.advice())
 }
 
-// recommend names a choice, with what it gains over the default or else with the cost of a wrong choice.
-func (c chooser) recommend(id string) string {
-	standard := c.loads[0].baseline.Variant.ID
-	choice := "use " + c.name(id)
-	if c.Variant(id).Variant.Baseline {
-		choice = "keep " + c.name(id)
+// advice words the kind of the result with its deciding pair.
+func (l summaryLine) advice() string {
+	pair := l.result.Pair
+	switch {
+	case l.result.Kind == judge.Inconclusive:
+		return "Inconclusive: " + l.WhyUndecided(l.result) + "."
+	case pair == nil || !pair.HasEvidence():
+		return cmp.Or(l.Recommend(l.result), "No advice") + "."
 	}
-	choice = c.scoped(choice)
-	evidence := c.evidence(c.judgments(standard, avoided))
-	if evidence == nil {
-		return choice + "; no variant is clearly better."
+
+	variant := l.name(pair.Variant, pair.Baseline)
+	baseline := l.name(pair.Baseline, pair.Variant)
+	effect := l.effect(pair)
+	if !l.Run.Variant(pair.Baseline).Baseline {
+		effect += ", compared with " + baseline
 	}
-	subject := c.name(evidence.Variant)
-	if subject == c.name(id) {
-		subject = "it"
+	switch advice := l.result.RowLike(l.Run, pair.Variant); {
+	case advice.Gain != nil && l.result.IsPair(advice.Gain):
+		return l.sentence(pair, fmt.Sprintf("there is a trade-off: %s %s, but %s",
+			variant, l.effect(advice.Gain), l.effect(advice.Loss)))
+	case l.result.Kind == judge.TradeOff:
+		return l.sentence(pair, "there is a trade-off, in which "+variant+" "+effect)
+	case l.result.Recommends(l.result.Baseline) && l.Run.Variant(pair.Baseline).Baseline:
+		return l.sentence(pair, "keep "+baseline+"; "+variant+" "+effect)
+	case advice.Advice == judge.Use:
+		return l.sentence(pair, "use "+variant+"; it "+effect)
+	case advice.Advice == judge.Avoid:
+		return l.sentence(pair, "avoid "+variant+"; it "+effect)
 	}
-	return choice + "; " + subject + " " + c.effect(evidence) + "."
+	return l.sentence(pair, "there is no clear winner, but "+variant+" "+effect)
 }
 
-// scoped begins a sentence with the condition under which it holds, if the part has one.
-func (c chooser) scoped(text string) string {
-	if c.part.scope != nil {
-		text = phrase.Join(", ", c.part.scope(&c.loads[0].baseline.Variant), text)
+// sentence completes a clause about a comparison with the condition under which it holds, if the part has one.
+func (l summaryLine) sentence(c *analysis.Comparison, clause string) string {
+	if l.part.scope != nil {
+		clause = phrase.Join(", ", l.part.scope(l.Run.Variant(c.Variant), l.Run.Variant(c.Baseline)), clause)
 	}
-	return phrase.Capitalize(text)
+	return phrase.Capitalize(clause) + "."
 }
 
-// evidence returns the comparison behind the first of the given losses. If there are none, it uses the
-// part's largest loss. It returns nil if no variant has lost.
-func (c chooser) evidence(losses []analysis.Judgment) *analysis.Comparison {
-	for _, load := range c.loads {
-		losses = slices.Concat(losses, load.result.Advice.Avoid)
+// name names a variant beside another.
+func (l summaryLine) name(id, otherID string) string {
+	if l.part.name != nil {
+		return l.part.name(l.Run.Variant(id), l.Run.Variant(otherID))
 	}
-	if len(losses) == 0 {
-		return nil
-	}
-	return losses[0].Evidence
+	return l.Variant(id).NameInGroup
 }
 
-func good(a *analysis.Advice) []analysis.Judgment    { return a.Good }
-func avoided(a *analysis.Advice) []analysis.Judgment { return a.Avoid }
-
-// judgments returns what one list of each load's advice has on the settings of a variant.
-func (c chooser) judgments(id string, list func(*analysis.Advice) []analysis.Judgment) []analysis.Judgment {
-	var found []analysis.Judgment
-	for _, load := range c.loads {
-		for _, j := range list(&load.result.Advice) {
-			if c.name(j.Variant) == c.name(id) {
-				found = append(found, j)
-			}
-		}
-	}
-	return found
-}
-
-// name names a variant, in the same way under every load.
-func (c chooser) name(id string) string {
-	if c.part.name != nil {
-		return c.part.name(&c.Variant(id).Variant)
-	}
-	return c.Variant(id).NameInGroup
-}
-
-// under names the load of a variant, as in " with 2 clients". It returns "" if the part has only one.
-func (c chooser) under(id string) string {
-	if len(c.loads) == 1 {
-		return ""
-	}
-	return " with " + c.Heading(c.ResultOf(id))
-}
-
-// effect words a comparison as in "lowers throughput by 39% with 64 clients". It names the other side unless
-// that is the default.
-func (c chooser) effect(e *analysis.Comparison) string {
-	quantity := results.MetricByKey(e.Metric).Quantity
-	if e.Metric == "small-"+results.MetricP99 {
+// effect words a comparison that has evidence, as in "lowers throughput by 39% with 64 clients".
+func (l summaryLine) effect(c *analysis.Comparison) string {
+	quantity := results.MetricByKey(c.Metric).Quantity
+	if c.Metric == "small-"+results.MetricP99 {
 		quantity = "the p99 latency of small puts"
 	}
-	verb, amount := "raises", fmt.Sprintf("%.0f%%", 100*math.Abs(e.Ratio.Center-1))
-	if e.Ratio.Center < 1 {
+	switch {
+	case c.Significant():
+	case c.Ratio.Equivalent():
+		return "changes " + quantity + " by at most " + phrase.MaxDeviation(c.Ratio) + l.LoadOf(l.result, c)
+	default:
+		return "is inconclusive" + l.LoadOf(l.result, c)
+	}
+
+	verb, amount := "raises", fmt.Sprintf("%.0f%%", 100*math.Abs(c.Ratio.Center-1))
+	if c.Ratio.Center < 1 {
 		verb = "lowers"
-	} else if e.Ratio.Center >= 2 {
-		amount = humanize.Delta(e.Ratio.Center)
+	} else if c.Ratio.Center >= 2 {
+		amount = humanize.Delta(c.Ratio.Center)
 	}
-	if e.IsBound {
+	if c.IsBound {
 		amount = "at least " + amount
+	} else if !c.Matters() {
+		amount = "only " + amount
 	}
-	if !c.Variant(e.Baseline).Variant.Baseline {
-		amount += " against " + c.name(e.Baseline)
-	}
-	return verb + " " + quantity + " by " + amount + c.under(e.Variant)
+	return verb + " " + quantity + " by " + amount + l.LoadOf(l.result, c)
 }

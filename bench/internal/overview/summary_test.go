@@ -2,6 +2,8 @@ package overview
 
 import (
 	"html"
+	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 
@@ -12,6 +14,18 @@ import (
 	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/testsupport/runtest"
 )
+
+// disturb returns a copy of a run in which one variant is faster by a factor, with noise of up to ±spread/2.
+func disturb(run *results.Run, id string, factor, spread float64) *results.Run {
+	random := rand.New(rand.NewPCG(1, 1))
+	disturbed := *run
+	disturbed.Trials = slices.Clone(run.Trials)
+	return runtest.EditTrials(&disturbed, id, func(t *results.Trial) {
+		speedup := factor * (1 + spread*(random.Float64()-0.5))
+		t.OpsPerS *= speedup
+		t.BytesPerS *= speedup
+	})
+}
 
 func TestSummaryFollowsTheAdvice(t *testing.T) {
 	batching := func(strategy string, opsPerS float64) *results.Run {
@@ -30,24 +44,34 @@ func TestSummaryFollowsTheAdvice(t *testing.T) {
 		run  *results.Run
 		want string
 	}{
-		{BatchingID, batching("none", 6e3), `Keep batching=greedy; batching=none lowers throughput by \d+%`},
+		{BatchingID, batching("none", 6e3), `Keep batching=greedy; .* lowers throughput by 50% with 2 clients`},
 		{
 			BatchingID, batching("linger", 15e3),
-			`Keep batching=greedy; batching=linger linger=1ms wins with 64 clients, but lowers throughput by 50% with 2`,
+			`There is a trade-off: batching=linger linger=1ms raises throughput by \d+% with 64 clients, but lowers .* with 2`,
 		},
-		{BatchingID, simulateBatching(t, nil), `Keep batching=greedy; .* lowers throughput by 50% with 2 clients`},
+		{BatchingID, batching("none", 3e3), `Keep batching=greedy; batching=none lowers throughput by \d+% with 64`},
 		{BatchingID, lingerAlwaysWins, `Use batching=linger linger=1ms; it raises throughput by \d+%`},
-		{BatchingID, batching("adaptive", 15e3), `no clear winner, but batching=adaptive raises .* with 64 clients`},
-		{BatchingID, disturb(batching("none", 6e3), "v03", 1, 0.8), `Some variants could not be ranked`},
-		{ChunkSizeID, sizes, `With codec=proto, keep 1MiB; no variant is clearly better`},
+		{BatchingID, batching("adaptive", 15e3), `trade-off, in which batching=adaptive raises .* with 64 clients`},
+		{BatchingID, disturb(batching("none", 6e3), "v03", 1, 0.8), `Avoid batching=linger linger=1ms; it lowers`},
+		{ChunkSizeID, sizes, `With codec=proto, keep 1MiB; \w+ raises throughput by only \d%`},
 		{ChunkSizeID, disturb(sizes, "v02", 1, 0.8), `Chunk size\S* ?Inconclusive: the confidence intervals`},
 		{ChunkSizeID, disturb(disturb(sizes, "v02", 1, 0.8), "v03", 0.4, 0), `avoid 64KiB; it lowers throughput by \d+%`},
+		{
+			MessageLimitID, simulateLimits(t, 0.02),
+			`With the stream, 32KiB instead of 4MiB changes throughput by at most \d%\. ` +
+				`With one RPC per chunk, 32KiB instead of 4MiB lowers throughput by 96%\. ` +
+				`Under a limit of 4MiB, keep the stream; one RPC per chunk lowers throughput by \d\d%\.`,
+		},
 		{MixedSizesID, runtest.FailVariant(simulateMixedSizes(t), "v02", "node 1 has exited"), `No advice: .* failed`},
 		{MixedSizesID, lost, `No advice: the run found a consistency violation`},
 		{MixedSizesID, interrupted, `No advice: the run is incomplete`},
 	} {
+		skipped := MessageLimitID
+		if tt.part == skipped {
+			skipped = BatchingID
+		}
 		o := &Overview{
-			Plan: []results.OverviewPart{{Dir: MessageLimitID, Skipped: "it has its own conditions"}},
+			Plan: []results.OverviewPart{{Dir: skipped, Skipped: "it has its own conditions"}},
 			Runs: map[string]*report.Report{tt.part: all.NewReport(tt.part, tt.run)},
 		}
 		_, summary, _ := strings.Cut(o.Digest().Text(), "\nSummary\n")

@@ -6,19 +6,19 @@ import (
 	"strings"
 	"unicode"
 
-	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 )
 
-// This file words an [analysis.Advice]. It compares nothing itself.
+// This file words the advice of a [judge.Result]. It compares nothing itself.
 
 // Recommend says which variants of a result to use and which to avoid, without a period: "Use
 // inflight-messages=8 or 12; avoid 1". It returns "" if the result has neither.
-func (r *Report) Recommend(result *analysis.Result) string {
-	good := analysis.VariantsOf(result.Advice.Good)
-	avoid := analysis.VariantsOf(result.Advice.Avoid)
+func (r *Report) Recommend(result *judge.Result) string {
+	good := judge.VariantsOf(result.With(judge.Use))
+	avoid := judge.VariantsOf(result.With(judge.Avoid))
 	if r.numericValues(slices.Concat(good, avoid)) != nil { // all of them are named, so they can keep their order
 		r.sortAsMeasured(avoid)
 	}
@@ -26,7 +26,7 @@ func (r *Report) Recommend(result *analysis.Result) string {
 
 	var clauses []string
 	switch {
-	case result.Kind == analysis.KeepBaseline:
+	case result.Kind == judge.KeepBaseline:
 		clauses = append(clauses, "keep "+names[0])
 	case len(good) > 0:
 		clauses = append(clauses, "use "+listNames(names[:len(good)], humanize.Alternatives))
@@ -90,29 +90,29 @@ func listNames(names []string, list func([]string) string) string {
 
 // DescribeUndecided names the variants that remain if a result has only losers, and gives any reason
 // other than noise. It returns "" for other results.
-func (r *Report) DescribeUndecided(result *analysis.Result) string {
-	ids := analysis.VariantsOf(slices.DeleteFunc(slices.Clone(result.Advice.Undecided), func(j analysis.Judgment) bool {
-		return j.Reason == analysis.ReasonUnexercised // see ExplainUnexercised
+func (r *Report) DescribeUndecided(result *judge.Result) string {
+	ids := judge.VariantsOf(slices.DeleteFunc(slices.Clone(result.With(judge.Undecided)), func(j judge.Row) bool {
+		return j.Reason == judge.ReasonUnexercised // see ExplainUnexercised
 	}))
 	r.sortAsMeasured(ids)
 	names := listNames(r.shortNames(ids), humanize.List)
-	if len(ids) == 0 || result.Kind != analysis.AvoidLosers {
+	if len(ids) == 0 || result.Kind != judge.AvoidLosers {
 		return ""
 	}
-	if len(result.Advice.UndecidedFor(analysis.ReasonImprecise)) == len(ids) { // the table shows their intervals
+	if len(result.UndecidedFor(judge.ReasonImprecise)) == len(ids) { // the table shows their intervals
 		return "Undecided between " + names + "."
 	}
 	return fmt.Sprintf("Undecided between %s: %s.", names, r.WhyUndecided(result))
 }
 
 // WhyUndecided gives the most basic reason why a result has no good variant, as a clause.
-func (r *Report) WhyUndecided(result *analysis.Result) string {
+func (r *Report) WhyUndecided(result *judge.Result) string {
 	var unmeasured []string
 	for _, c := range result.Unmeasured() {
 		unmeasured = append(unmeasured, phrase.OrBaseline(c.Name))
 	}
 	repetitions := result.Repetitions
-	for _, j := range result.Advice.UndecidedFor(analysis.ReasonFewRepetitions) {
+	for _, j := range result.UndecidedFor(judge.ReasonFewRepetitions) {
 		repetitions = min(repetitions, r.Variant(j.Variant).Metrics[result.Metric].N)
 	}
 	switch {

@@ -55,20 +55,20 @@ func lineChart(
 
 // LoadChart has one line for each result of a load sweep. It returns nil for other experiments.
 func LoadChart(r *Report) *chart.Chart {
-	loadAxis := analysis.LoadAxis(r.Run)
-	if loadAxis == "" || len(r.Summary.Results) == 0 {
+	loadAxis := r.Run.Design.SweepAxis()
+	if loadAxis == "" || len(r.Answer.Results) == 0 {
 		return nil
 	}
-	metric := columnOf(r.Summary.Results[0].Metric)
+	metric := columnOf(r.Answer.Results[0].Metric)
 	var all []chart.Series
 	var loads []float64
 	var firsts []*analysis.VariantSummary
-	for _, result := range r.Summary.Results {
-		firsts = append(firsts, r.Variant(result.Variants[0]))
+	for _, result := range r.Answer.Results {
+		firsts = append(firsts, r.Variant(result.Variants()[0]))
 	}
-	for _, result := range r.Summary.Results {
-		name := r.labelAmong(r.Variant(result.Variants[0]), firsts, loadAxis)
-		for _, id := range result.Variants {
+	for _, result := range r.Answer.Results {
+		name := r.labelAmong(r.Variant(result.Variants()[0]), firsts, loadAxis)
+		for _, id := range result.Variants() {
 			v := r.Variant(id)
 			e := v.Metrics[metric.Key]
 			if v.Failed || e.Center <= 0 {

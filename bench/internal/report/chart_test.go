@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/design"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/results"
@@ -21,7 +21,8 @@ import (
 // A load sweep gets a chart, with each marker at the position of its value.
 func TestLoadChart(t *testing.T) {
 	r := topologyReport()
-	r.Run.Experiment.GroupBy = []string{"topology", "target", "calls", "op"}
+	sweep := design.Question{GroupBy: []string{"topology", "target", "calls", "op"}}
+	runtest.Plan(r.Run, sweep)
 	Analyze(r)
 	c := r.Findings.Chart
 	require.NotNil(t, c)
@@ -40,8 +41,8 @@ func TestLoadChart(t *testing.T) {
 	for i := range r.Run.Variants {
 		r.Run.Variants[i].Baseline = i%2 > 0
 	}
-	for _, result := range analysis.Summarize(r.Run).Results {
-		assert.True(t, slices.IsSorted(result.Variants), "a baseline must not reorder the loads: %v", result.Variants)
+	for _, result := range runtest.Decide(runtest.Plan(r.Run, sweep)).Results {
+		assert.True(t, slices.IsSorted(result.Variants()), "a baseline must not reorder the loads: %v", result.Variants())
 	}
 
 	// If the number of clients depends on the value size, the size is the x axis.
@@ -50,6 +51,8 @@ func TestLoadChart(t *testing.T) {
 	for _, v := range r.Run.Variants {
 		v.Params["value-size"] = sizeByClients[v.Params["clients"]]
 	}
+	runtest.Plan(r.Run, sweep)
+	Analyze(r)
 	c = LoadChart(r)
 	require.NotNil(t, c)
 	assert.Equal(t, "value-size", c.X.Title)
@@ -61,7 +64,7 @@ func TestLoadChart(t *testing.T) {
 // A comparison of settings gets a dot plot, with the best variant first and one axis per group.
 func TestDotPlot(t *testing.T) {
 	r := chunkSizeReport()
-	groups := measuredVariants(r, r.Summary.Results, true).Groups
+	groups := measuredVariants(r, r.Answer.Results, true).Groups
 	require.Len(t, groups, 2)
 	assert.Equal(t, "link-delay=0s link-bandwidth=0 (unlimited)", groups[0].Title)
 	assert.Len(t, referencesTables(r), 1)

@@ -7,6 +7,7 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
@@ -79,9 +80,9 @@ func briefLeaderChanges(r *Report, limit int) []string {
 func warningsBesides(r *Report, sentences []string) []string {
 	// The warning of a comparison may have a shorter name for its variant than the run's.
 	quotable := slices.Clone(r.Summary.Warnings)
-	comparisons := slices.Clone(r.Summary.Loads)
-	for _, result := range r.Summary.Results {
-		comparisons = append(comparisons, result.Comparisons...)
+	var comparisons []analysis.Comparison
+	for _, result := range r.Answer.Results {
+		comparisons = append(comparisons, result.Comparisons()...)
 	}
 	for _, c := range comparisons {
 		if c.Warning != nil {
@@ -92,7 +93,7 @@ func warningsBesides(r *Report, sentences []string) []string {
 	text := strings.Join(sentences, "\n")
 	isQuoted := func(w results.Warning) bool {
 		if w.Kind == results.WarnFewRepetitions {
-			return slices.ContainsFunc(r.Summary.Results, func(result analysis.Result) bool {
+			return slices.ContainsFunc(r.Answer.Results, func(result judge.Result) bool {
 				return strings.Contains(text, phrase.TooFewRepetitions(result.Repetitions, result.MinRepetitions))
 			})
 		}
@@ -103,9 +104,9 @@ func warningsBesides(r *Report, sentences []string) []string {
 	return slices.DeleteFunc(slices.Clone(r.Summary.Warnings), isQuoted).Strings()
 }
 
-func conclusionTexts(r *Report) []string {
+func textsOf(conclusions []doc.Conclusion) []string {
 	var texts []string
-	for _, c := range r.Conclusions() {
+	for _, c := range conclusions {
 		texts = append(texts, c.Text)
 	}
 	return texts
@@ -113,8 +114,8 @@ func conclusionTexts(r *Report) []string {
 
 // briefVerdicts returns the conclusions that the brief report has room for, and the notes of its tables.
 func briefVerdicts(r *Report) []string {
-	texts := conclusionTexts(r)
-	texts = texts[:min(len(texts), analysis.MaxDetailedResults)]
+	conclusions, _ := briefConclusions(r)
+	texts := textsOf(conclusions)
 	for _, t := range r.Findings.Tables {
 		texts = append(texts, t.Notes...)
 	}
@@ -131,7 +132,7 @@ func fullChecks(r *Report) doc.Section {
 		skipped = append(skipped, s.String())
 	}
 	return doc.InFull(
-		Warnings(warningsBesides(r, conclusionTexts(r))),
+		Warnings(warningsBesides(r, textsOf(r.Conclusions()))),
 		foldedList("Leader changes after events", analysis.LeaderChangesAfterEvents(r.Run)),
 		foldedList("Invalid trials, excluded from the results", invalid),
 		foldedList("Skipped variants", skipped),
@@ -236,7 +237,7 @@ func linearizabilityCheck(run *results.Run) string {
 // ControlCheck gives the interval of the worst A/A control. It returns "" unless there are controls, and all of
 // them are equivalent.
 func ControlCheck(summary *analysis.Summary) string {
-	control := analysis.WorstControl(summary.Variants)
+	control := analysis.WorstControl(summary.Controls)
 	if control == nil || !control.Ratio.Equivalent() {
 		return ""
 	}

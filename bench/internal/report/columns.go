@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
@@ -17,6 +18,8 @@ import (
 type column struct {
 	results.Metric
 	section string // of a variant's details; empty for a column of the main table
+	// describe returns the cells of a column that shows something other than a metric.
+	describe func(*analysis.VariantSummary) Cell
 }
 
 // Sections of a variant's details on the page.
@@ -34,7 +37,7 @@ var detailSections = map[results.Placement]string{results.InDetails: sectionMore
 // deltaKey is the key of the "vs baseline" column, which shows a comparison and not a metric.
 const deltaKey = "delta"
 
-// metricColumns has a column for each of results.Metrics, and the delta column after the first.
+// metricColumns has a column for each of results.Metrics.
 var metricColumns = newMetricColumns()
 
 func newMetricColumns() []column {
@@ -46,12 +49,19 @@ func newMetricColumns() []column {
 		}
 		columns = append(columns, c)
 	}
-	delta := results.Metric{
-		Key:   deltaKey,
-		Name:  "vs baseline",
-		Title: "change in the primary metric, paired by repetition, with its 95% confidence interval",
+	return columns
+}
+
+// deltaColumn compares each variant with its baseline by the primary metric.
+func deltaColumn(r *Report) column {
+	return column{
+		Metric: results.Metric{
+			Key:   deltaKey,
+			Name:  "vs baseline",
+			Title: "change in the primary metric, paired by repetition, with its 95% confidence interval",
+		},
+		describe: r.deltaCell,
 	}
-	return slices.Insert(columns, 1, column{Metric: delta})
 }
 
 // columnOf returns the one of metricColumns that has the given key. It panics if there is none.
@@ -64,10 +74,10 @@ func columnOf(metric string) *column {
 }
 
 // PrimaryMetric returns the key of the metric that a report shows first.
-func PrimaryMetric(r *Report) string { return primaryMetricOf(r, r.Summary.Results) }
+func PrimaryMetric(r *Report) string { return primaryMetricOf(r, r.Answer.Results) }
 
 // primaryMetricOf returns the key of the metric that a table of some results shows first.
-func primaryMetricOf(r *Report, all []analysis.Result) string {
+func primaryMetricOf(r *Report, all []judge.Result) string {
 	primary := results.MetricThroughput
 	if len(all) > 0 {
 		// Under a mixed load, each result has its own slowest operation type. The deltas come from
@@ -80,11 +90,11 @@ func primaryMetricOf(r *Report, all []analysis.Result) string {
 // resultsByTable divides the results into those that can share a table, in which the changes follow one
 // metric. A run with closed and open loops has some that compare throughput, and some that compare
 // latency.
-func resultsByTable(r *Report) [][]analysis.Result {
-	var tables [][]analysis.Result
-	for _, result := range r.Summary.Results {
+func resultsByTable(r *Report) [][]judge.Result {
+	var tables [][]judge.Result
+	for _, result := range r.Answer.Results {
 		isLatency := results.IsLatency(cmp.Or(r.Findings.Metric, result.Metric))
-		i := slices.IndexFunc(tables, func(table []analysis.Result) bool {
+		i := slices.IndexFunc(tables, func(table []judge.Result) bool {
 			return results.IsLatency(primaryMetricOf(r, table)) == isLatency
 		})
 		if i < 0 {
@@ -107,17 +117,18 @@ func shownColumns(r *Report, primary string) []column {
 	hasLimits := slices.ContainsFunc(r.Summary.Variants, func(v analysis.VariantSummary) bool {
 		return LimitCell(&v).Text != ""
 	})
-	for _, c := range slices.Concat(metricColumns, stageColumns(r), nodeColumns(), []column{limitColumn}) {
+	all := slices.Concat([]column{deltaColumn(r)}, metricColumns, stageColumns(r), nodeColumns(), []column{limitColumn})
+	for _, c := range all {
 		hasValue := func(v analysis.VariantSummary) bool { return c.cell(&v).Text != "" }
 		if c.Key == primary || !slices.ContainsFunc(r.Summary.Variants, hasValue) {
 			continue
 		}
 		// Downtime is measured at a fixed rate, so errors say more about it than throughput does.
 		if primary == results.MetricDowntime {
-			switch c.Key {
-			case deltaKey, results.MetricFailedOps, results.MetricLeaderless:
+			switch {
+			case c.Key == deltaKey, c.Key == results.MetricFailedOps, c.Key == results.MetricLeaderless:
 				c.section = ""
-			default:
+			case !isWeighed(r, c.Key):
 				c.section = cmp.Or(c.section, sectionMore)
 			}
 		}
@@ -143,8 +154,9 @@ func shownColumns(r *Report, primary string) []column {
 
 // isWeighed reports whether any advice has weighed a metric beside the primary one.
 func isWeighed(r *Report, metric string) bool {
+	isByMetric := func(c analysis.Comparison) bool { return c.Metric == metric }
 	return slices.ContainsFunc(r.Summary.Variants, func(v analysis.VariantSummary) bool {
-		return slices.ContainsFunc(v.Secondary(), func(c analysis.Comparison) bool { return c.Metric == metric })
+		return slices.ContainsFunc(r.ComparisonOf(v.Variant.ID).Secondary(), isByMetric)
 	})
 }
 
@@ -218,11 +230,8 @@ func Stated(v *analysis.VariantSummary, metric string) (stats.Estimate, bool) {
 
 // cell formats a variant's value for the column.
 func (c *column) cell(v *analysis.VariantSummary) Cell {
-	switch c.Key {
-	case deltaKey:
-		return deltaCell(v)
-	case limitKey:
-		return LimitCell(v)
+	if c.describe != nil {
+		return c.describe(v)
 	}
 	var out Cell
 	if e, ok := Stated(v, c.Key); ok {
@@ -244,22 +253,30 @@ func (c *column) cell(v *analysis.VariantSummary) Cell {
 
 var verdictTones = map[stats.Verdict]doc.Tone{stats.Better: doc.Better, stats.Worse: doc.Worse}
 
-// deltaCell compares a variant with its baseline by the primary metric.
-func deltaCell(v *analysis.VariantSummary) Cell {
-	if v.Failed {
+// deltaCell shows the comparison of a variant's row. A baseline that stands in for another one says so.
+func (r *Report) deltaCell(v *analysis.VariantSummary) Cell {
+	id := v.Variant.ID
+	switch result := r.ResultOf(id); {
+	case v.Failed:
 		return Cell{}
+	case id == result.Baseline && id != r.Run.Design.GroupOf(id).Baseline && result.Measured > 1:
+		return Cell{Text: "baseline"}
 	}
-	return changeCell(cmp.Or(v.BestCase, &v.Comparison))
+	return changeCell(r.ComparisonOf(id).OrBestCase())
 }
 
-// changeCell shows a significant change by its size, and any other by its verdict. c may be nil.
+// changeCell shows a change by its size if it is significant or has no interval, and otherwise by its
+// verdict. c may be nil.
 func changeCell(c *analysis.Comparison) Cell {
 	if c == nil || c.Verdict == "" {
 		return Cell{}
 	}
 	text := string(c.Verdict)
-	if c.Significant() {
+	switch {
+	case c.Significant():
 		text = phrase.Join(" ", phrase.Delta(c.Ratio), phrase.Bound(c))
+	case c.Ratio.N > 0 && !c.Ratio.HasInterval():
+		text = phrase.Tentative(c.Ratio)
 	}
 	return Cell{Text: text, Range: phrase.DeltaBounds(c.Ratio), Tone: verdictTones[c.Verdict]}
 }

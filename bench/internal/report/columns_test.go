@@ -24,9 +24,9 @@ func TestFsyncsExplainBatching(t *testing.T) {
 }
 
 func TestManyConditionsBecomeSubheadings(t *testing.T) {
-	r := reportOfVariants("nodes clients link-delay disk-delay",
-		"nodes=3 clients=1 link-delay=0s disk-delay=0s", "nodes=5 clients=2 link-delay=1ms disk-delay=1ms")
-	assert.Equal(t, []string{"nodes=3 clients=1 link-delay=0s disk-delay=0s"}, resultTables(r, 10)[0].Rows[0])
+	r := reportOfVariants("clients link-delay disk-delay",
+		"clients=1 link-delay=0s disk-delay=0s", "clients=2 link-delay=1ms disk-delay=1ms")
+	assert.Equal(t, []string{"clients=1 link-delay=0s disk-delay=0s"}, resultTables(r, 10)[0].Rows[0])
 }
 
 // A change follows the column of its metric, and a dot plot shows that metric.
@@ -55,6 +55,7 @@ func TestClosedAndOpenLoopsGetATableEach(t *testing.T) {
 
 	assert.Equal(t, "Compared by p99 latency", brief[1].Title)
 
+	r.Answer.Results[0].Pair = nil // which an abridged table keeps
 	abridged := resultTables(r, 3)
 	assert.Len(t, abridged[0].Rows, 1, "the limit is for all tables together")
 	assert.Len(t, abridged[1].Notes, 1)

@@ -7,14 +7,15 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 )
 
 // Conclusions returns what a report leads with: a verdict, a headline for the whole run, or else the
-// conclusion of each result. Identical conclusions are merged. A large share of failed operations
-// precedes everything but a verdict.
+// conclusion of each result, after any overall one. Identical conclusions are merged. A large share of
+// failed operations precedes everything but a verdict.
 func (r *Report) Conclusions() []doc.Conclusion {
 	switch f := &r.Findings; {
 	case f.Verdict != "":
@@ -23,14 +24,42 @@ func (r *Report) Conclusions() []doc.Conclusion {
 		return leadWithFailures(r.Run, []doc.Conclusion{{Text: f.Headline}})
 	}
 
-	all := r.Summary.Results
+	merged := r.conclusionsOfResults()
+	if r.Answer.Overall != nil {
+		merged = slices.Insert(merged, 0, r.overallConclusion())
+	}
+	return leadWithFailures(r.Run, merged)
+}
+
+// overallConclusion returns the conclusion of the answer's overall result, which it must have.
+func (r *Report) overallConclusion() doc.Conclusion {
+	c := doc.Conclusion{Text: r.Findings.Overall}
+	if a := r.Answer.Overall.Attribution; a != nil {
+		c.Reasons = []string{r.Heading(r.ResultOf(a.Slower)) + ": " + formatAttribution(r, a)}
+	}
+	return c
+}
+
+// briefConclusions returns the conclusions that the brief report has room for, and a sentence that counts the
+// others. An overall conclusion stands for those that it combines.
+func briefConclusions(r *Report) (shown []doc.Conclusion, rest string) {
+	if r.Answer.Overall == nil {
+		return abridge(r.Conclusions(), MaxDetailedResults, "more result")
+	}
+	shown = leadWithFailures(r.Run, []doc.Conclusion{r.overallConclusion()})
+	return shown, "The HTML report has the result of each load."
+}
+
+// conclusionsOfResults returns the distinct conclusions of the results, each with its conditions.
+func (r *Report) conclusionsOfResults() []doc.Conclusion {
+	all := r.Answer.Results
 	anyComparison := slices.ContainsFunc(all, isComparison)
 	var merged []doc.Conclusion
 	for n, result := range all {
-		if anyComparison && result.Kind == analysis.SingleVariant { // the table has its value
+		if anyComparison && result.Kind == judge.SingleVariant { // the table has its value
 			continue
 		}
-		isImpreciseReference := result.Kind == analysis.Inconclusive && len(result.Variants) == 1 && result.Warning() == nil
+		isImpreciseReference := result.Kind == judge.Inconclusive && len(result.Variants()) == 1 && result.Warning() == nil
 		if isImpreciseReference && slices.ContainsFunc(all, hasComparisons) { // the table has its interval
 			continue
 		}
@@ -57,7 +86,7 @@ func (r *Report) Conclusions() []doc.Conclusion {
 	if len(merged) == 1 && len(merged[0].Conditions) == len(all) {
 		merged[0].Conditions = nil
 	}
-	return leadWithFailures(r.Run, merged)
+	return merged
 }
 
 // reasonSection follows the tables of the brief report with the explanation of the first conclusion.
@@ -71,11 +100,11 @@ func reasonSection(r *Report, numRuns int) doc.Section {
 }
 
 // isComparison reports whether a result says more than the value of a single variant.
-func isComparison(result analysis.Result) bool {
-	return result.Kind != analysis.SingleVariant && result.Kind != analysis.NoData
+func isComparison(result judge.Result) bool {
+	return result.Kind != judge.SingleVariant && result.Kind != judge.NoData
 }
 
-func hasComparisons(result analysis.Result) bool { return len(result.Comparisons) > 0 }
+func hasComparisons(result judge.Result) bool { return len(result.Comparisons()) > 0 }
 
 // leadWithFailures starts the first conclusion with the share of failed operations, if that is large.
 func leadWithFailures(run *results.Run, conclusions []doc.Conclusion) []doc.Conclusion {

@@ -16,7 +16,7 @@ import (
 func runAt(opsPerS float64) *results.Run {
 	b := runtest.NewBuilder(1, results.ExperimentInfo{Name: "x", Axes: []string{"codec"}, Repetitions: 4, DurationS: 1})
 	b.AddMeasured(opsPerS, 1e6, "codec=a").Baseline = true
-	b.AddMeasured(opsPerS, 1e6, "codec=b").BaselineID = "v01"
+	b.AddMeasured(opsPerS, 1e6, "codec=b")
 	b.AddTrials()
 	return b.Run
 }

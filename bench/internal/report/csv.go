@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/printable"
@@ -22,6 +23,7 @@ import (
 type csvRow struct {
 	*analysis.VariantSummary
 	report *Report
+	change *analysis.Comparison // with its baseline; empty if there is none
 }
 
 // csvColumn is a column of the CSV. An empty cell means that there is no value.
@@ -38,9 +40,8 @@ func WriteCSV(w io.Writer, reports []*Report) error {
 	var rows []csvRow
 	for _, r := range reports {
 		for i := range r.Summary.Variants {
-			if v := r.Summary.Variants[i]; v.Variant.Role != results.RoleAA {
-				v.Comparison = *cmp.Or(v.BestCase, &v.Comparison)
-				rows = append(rows, csvRow{VariantSummary: &v, report: r})
+			if v := &r.Summary.Variants[i]; v.Variant.Role != results.RoleAA {
+				rows = append(rows, csvRow{VariantSummary: v, report: r, change: r.ComparisonOf(v.Variant.ID).OrBestCase()})
 			}
 		}
 	}
@@ -102,6 +103,7 @@ func csvColumns(rows []csvRow) []csvColumn {
 	}
 	return slices.Concat(columns, csvComparisonColumns(), []csvColumn{
 		{heading: "advice", isOptional: true, cell: csvRow.advice},
+		{heading: "deciding pair", isOptional: true, cell: csvRow.sideOfPair},
 		csvTextColumn("censored", csvRow.censoredMetrics),
 		{heading: "at most", isOptional: true, cell: csvRow.optimisticMetrics},
 		csvTextColumn("problem", func(row csvRow) string { return row.Error }),
@@ -168,7 +170,7 @@ func csvUnit(m *results.Metric) (unit string, size float64) {
 func csvComparisonColumns() []csvColumn {
 	column := func(heading string, needsInterval bool, cell func(csvRow) string) csvColumn {
 		return csvColumn{heading: heading, isOptional: true, cell: func(row csvRow) string {
-			if row.Failed || row.Ratio.N == 0 || needsInterval && !row.Ratio.HasInterval() {
+			if row.Failed || row.change.Ratio.N == 0 || needsInterval && !row.change.Ratio.HasInterval() {
 				return ""
 			}
 			return cell(row)
@@ -177,29 +179,32 @@ func csvComparisonColumns() []csvColumn {
 	percent := func(ratio float64) string { return csvNumber(100 * (ratio - 1)) }
 	return []csvColumn{
 		column("baseline", false, func(row csvRow) string {
-			return csvText(row.report.Variant(row.Comparison.Baseline).Variant.Label())
+			return csvText(row.report.Variant(row.change.Baseline).Variant.Label())
 		}),
-		column("compared by", false, func(row csvRow) string { return results.MetricByKey(row.Metric).Name }),
-		column("change (%)", false, func(row csvRow) string { return percent(row.Ratio.Center) }),
-		column("change, bound", false, func(row csvRow) string { return phrase.Bound(&row.Comparison) }),
-		column("change, CI low (%)", true, func(row csvRow) string { return percent(row.Ratio.Lo) }),
-		column("change, CI high (%)", true, func(row csvRow) string { return percent(row.Ratio.Hi) }),
-		column("verdict", false, func(row csvRow) string { return string(row.Verdict) }),
+		column("compared by", false, func(row csvRow) string { return results.MetricByKey(row.change.Metric).Name }),
+		column("change (%)", false, func(row csvRow) string { return percent(row.change.Ratio.Center) }),
+		column("change, bound", false, func(row csvRow) string { return phrase.Bound(row.change) }),
+		column("change, CI low (%)", true, func(row csvRow) string { return percent(row.change.Ratio.Lo) }),
+		column("change, CI high (%)", true, func(row csvRow) string { return percent(row.change.Ratio.Hi) }),
+		column("verdict", false, func(row csvRow) string { return string(row.change.Verdict) }),
 	}
 }
 
 // advice returns what the conclusion says about the variant, which may rest on other metrics than its verdict.
 func (row csvRow) advice() string {
-	id := row.Variant.ID
-	for _, result := range row.report.Summary.Results {
-		switch advice := &result.Advice; {
-		case advice.IsGood(id):
-			return "use"
-		case advice.Avoids(id):
-			return "avoid"
-		case slices.Contains(analysis.VariantsOf(advice.UndecidedFor(analysis.ReasonTradeOff)), id):
-			return "trade-off"
-		}
+	switch j := row.report.Answer.Row(row.Variant.ID); {
+	case j.Advice == judge.Use, j.Advice == judge.Avoid:
+		return string(j.Advice)
+	case j.Reason == judge.ReasonTradeOff:
+		return string(j.Reason)
+	}
+	return ""
+}
+
+// sideOfPair marks the two variants that decide their result.
+func (row csvRow) sideOfPair() string {
+	if isPaired(row.report.ResultOf(row.Variant.ID), row.Variant.ID) {
+		return "yes"
 	}
 	return ""
 }

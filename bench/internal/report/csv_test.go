@@ -10,7 +10,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/testsupport/runtest"
 )
@@ -20,7 +19,7 @@ func readCSV(t *testing.T, runs ...*results.Run) []map[string]string {
 	t.Helper()
 	var reports []*Report
 	for _, run := range runs {
-		reports = append(reports, &Report{Run: run, Summary: analysis.Summarize(run)})
+		reports = append(reports, newReport(run))
 	}
 	var out strings.Builder
 	require.NoError(t, WriteCSV(&out, reports))
@@ -41,9 +40,9 @@ func TestCSV(t *testing.T) {
 	steady := func(x float64) []float64 { return []float64{x, x, x, x, x} }
 	comparison := runtest.New([]results.Variant{
 		runtest.Baseline("v01", "a=x"),
-		runtest.Variant("v02", "a=y", "v01"),
-		runtest.Variant("v03", "a=@z", "v01"),
-		runtest.WithRole(results.RoleAA, runtest.Variant("v04", "a=x", "v01")),
+		runtest.Variant("v02", "a=y"),
+		runtest.Variant("v03", "a=@z"),
+		runtest.WithRole(results.RoleAA, runtest.Variant("v04", "a=x")),
 	}, runtest.Throughputs{"v01": steady(2000), "v02": steady(1000), "v03": steady(1000), "v04": steady(2000)})
 	runtest.FailVariant(comparison, "v03", "=1+1,\n\"b\"")
 	timeouts := runtest.EditTrials(runtest.OneLoad(steady(1000)), "v01", func(t *results.Trial) {

@@ -5,13 +5,14 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/report/phrase"
 )
 
 // CurveOf returns the curve of a tuned setting on which all variants of a result lie, or nil.
-func (r *Report) CurveOf(result *analysis.Result) *analysis.Curve {
+func (r *Report) CurveOf(result *judge.Result) *analysis.Curve {
 	for i := range r.Summary.Curves {
-		if c := &r.Summary.Curves[i]; c.Covers(result) && c.IsTuned {
+		if c := &r.Summary.Curves[i]; c.Covers(result.Variants()) && c.IsTuned {
 			return c
 		}
 	}
@@ -27,11 +28,12 @@ func curveTitle(r *Report, c *analysis.Curve) string {
 
 // isSideCurve reports whether a curve runs over a condition, such as the load, in a run that
 // compares something else. The terminal omits such a curve, and the page collapses it.
-func isSideCurve(summary *analysis.Summary, c *analysis.Curve) bool {
-	isUncovered := func(result analysis.Result) bool {
-		return !slices.ContainsFunc(summary.Curves, func(other analysis.Curve) bool { return other.Covers(&result) })
+func isSideCurve(r *Report, c *analysis.Curve) bool {
+	isUncovered := func(result judge.Result) bool {
+		covers := func(other analysis.Curve) bool { return other.Covers(result.Variants()) }
+		return !slices.ContainsFunc(r.Summary.Curves, covers)
 	}
-	return !c.IsTuned && slices.ContainsFunc(summary.Results, isUncovered)
+	return !c.IsTuned && slices.ContainsFunc(r.Answer.Results, isUncovered)
 }
 
 // curveBaseline returns the ID of the variant with which all other points of a curve are compared,
@@ -39,7 +41,7 @@ func isSideCurve(summary *analysis.Summary, c *analysis.Curve) bool {
 func curveBaseline(r *Report, c *analysis.Curve) string {
 	baseline := ""
 	for _, p := range c.Points {
-		id := cmp.Or(r.Variant(p.Variant).Baseline, p.Variant)
+		id := cmp.Or(r.ComparisonOf(p.Variant).Baseline, p.Variant)
 		if baseline != "" && id != baseline {
 			return ""
 		}

@@ -115,8 +115,8 @@ func TestSweepOfTwoSettingsHasOneChart(t *testing.T) {
 		for _, size := range sizes {
 			baseline := b.AddMeasured(100, 1e6, "value-size="+size, "chunk-size=16KiB")
 			baseline.Baseline = true
-			b.AddMeasured(200, 1e6, "value-size="+size, "chunk-size=64KiB").BaselineID = baseline.ID
-			b.AddMeasured(300, 1e6, "value-size="+size, "chunk-size=256KiB").BaselineID = baseline.ID
+			b.AddMeasured(200, 1e6, "value-size="+size, "chunk-size=64KiB")
+			b.AddMeasured(300, 1e6, "value-size="+size, "chunk-size=256KiB")
 		}
 		b.AddTrials()
 		return curveSections(newReport(b.Run), false)
@@ -175,6 +175,6 @@ func TestThroughputOfASaturatedSimulatedCPUIsAtMost(t *testing.T) {
 
 	for _, exact := range []*Report{withCPU(results.ResourceNodeCPU, 0.5), withCPU(results.ResourceCPU, 0.99)} {
 		assert.NotContains(t, renderText(t, exact), "at most")
-		assert.Equal(t, exact.Summary.Results, r.Summary.Results)
+		assert.Equal(t, exact.Answer.Results, r.Answer.Results)
 	}
 }

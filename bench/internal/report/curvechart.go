@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/report/phrase"
@@ -18,6 +19,17 @@ import (
 type curveLine struct {
 	*analysis.Curve
 	name string
+	good []string // the IDs of the variants to use
+}
+
+func newCurveLine(r *Report, c *analysis.Curve, name string) curveLine {
+	line := curveLine{Curve: c, name: name}
+	for _, p := range c.Points {
+		if c.IsTuned && r.Answer.Row(p.Variant).Advice == judge.Use {
+			line.good = append(line.good, p.Variant)
+		}
+	}
+	return line
 }
 
 // curveSections returns a section for each family of curves that has something to draw, and that the
@@ -34,7 +46,7 @@ func curveSections(r *Report, collapsed bool) []doc.Section {
 		first := &r.Summary.Curves[family[0]]
 		var lines []curveLine
 		for i, name := range r.Labels(firsts, first.Setting) {
-			lines = append(lines, curveLine{Curve: &r.Summary.Curves[family[i]], name: name})
+			lines = append(lines, newCurveLine(r, &r.Summary.Curves[family[i]], name))
 		}
 		var charts []*chart.Chart
 		for _, metric := range first.Metrics {
@@ -79,16 +91,16 @@ func curveFamilies(r *Report, collapsed bool) [][]int {
 // the curves along which variants are compared.
 func isCollapsed(r *Report, c *analysis.Curve) bool {
 	compares := func(c *analysis.Curve) bool {
-		covers := func(result analysis.Result) bool { return c.Covers(&result) }
-		return c.IsTuned || slices.ContainsFunc(r.Summary.Results, covers)
+		covers := func(result judge.Result) bool { return c.Covers(result.Variants()) }
+		return c.IsTuned || slices.ContainsFunc(r.Answer.Results, covers)
 	}
 	isNew := func(p analysis.CurvePoint) bool {
 		return !slices.ContainsFunc(r.Summary.Curves, func(other analysis.Curve) bool {
 			return other.Point(p.Variant) != nil && compares(&other)
 		})
 	}
-	isInLoadChart := r.Findings.Chart != nil && c.Setting == analysis.LoadAxis(r.Run)
-	return isSideCurve(&r.Summary, c) || isInLoadChart || !compares(c) && !slices.ContainsFunc(c.Points, isNew)
+	isInLoadChart := r.Findings.Chart != nil && c.Setting == r.Run.Design.SweepAxis()
+	return isSideCurve(r, c) || isInLoadChart || !compares(c) && !slices.ContainsFunc(c.Points, isNew)
 }
 
 // curveCharts shows the charts of a curve's most important metrics, and the others on demand.
@@ -108,14 +120,13 @@ func curveCharts(run *results.Run, charts []*chart.Chart) []doc.Block {
 
 // PrimaryCurveChart plots the primary metric of a curve. It returns nil if fewer than two points have a
 // value.
-func PrimaryCurveChart(c *analysis.Curve) *chart.Chart {
-	return curveChart(columnOf(c.Metrics[0]), curveLine{Curve: c})
+func PrimaryCurveChart(r *Report, c *analysis.Curve) *chart.Chart {
+	return curveChart(columnOf(c.Metrics[0]), newCurveLine(r, c, ""))
 }
 
 // series returns the points that have a value of a metric, with their confidence band.
 func (c curveLine) series(metric *column, style chart.Style) chart.Series {
 	line := chart.Series{Name: cmp.Or(c.name, metric.Title), Style: style, Band: true}
-	hasGood := slices.ContainsFunc(c.Points, func(p analysis.CurvePoint) bool { return p.IsGood })
 	for _, p := range c.Points {
 		if PlottedValue(&p, metric.Key) <= 0 {
 			continue
@@ -130,7 +141,7 @@ func (c curveLine) series(metric *column, style chart.Style) chart.Series {
 			X:       p.X,
 			Y:       e,
 			Tooltip: phrase.Join(", ", c.name, phrase.Setting(c.Setting, p.Value)) + ": " + value,
-			Hollow:  hasGood && !p.IsGood,
+			Hollow:  len(c.good) > 0 && !slices.Contains(c.good, p.Variant),
 		})
 	}
 	return line
@@ -165,8 +176,8 @@ func curveChart(metric *column, lines ...curveLine) *chart.Chart {
 	}
 
 	style := out.Series[0].Style
-	switch hasGood := slices.ContainsFunc(all.Points, func(p analysis.CurvePoint) bool { return p.IsGood }); {
-	case hasGood && len(lines) == 1:
+	switch {
+	case len(lines) == 1 && len(lines[0].good) > 0:
 		out.Legend = []chart.Key{
 			{Text: "recommended", Style: style},
 			{Text: "other values", Sample: chart.HollowLine, Style: style},

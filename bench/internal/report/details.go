@@ -22,7 +22,7 @@ func variantDetails(r *Report, v *analysis.VariantSummary, columns []column) []d
 		describeFailure(v),
 		doc.Paragraph{Text: origin, Tone: doc.Soft},
 		Resources(v),
-		detailedMetrics(v, columns),
+		detailedMetrics(r, v, columns),
 		detailCharts(r.Run, v.Variant.ID),
 		profile,
 	}
@@ -35,13 +35,13 @@ func loadDetailsSection(r *Report, columns []column) doc.Section {
 	return doc.Section{ID: "details", Title: "Details", Detail: doc.Full, Blocks: []doc.Block{
 		describeFailure(v),
 		detailCharts(r.Run, v.Variant.ID),
-		doc.Fold{Title: "All metrics", Blocks: []doc.Block{detailedMetrics(v, columns)}},
+		doc.Fold{Title: "All metrics", Blocks: []doc.Block{detailedMetrics(r, v, columns)}},
 	}}
 }
 
 // detailedMetrics lists a variant's values of some columns by their section.
-func detailedMetrics(v *analysis.VariantSummary, columns []column) doc.Columns {
-	metrics := doc.Columns{Blocks: []doc.Block{sideEffects(v)}}
+func detailedMetrics(r *Report, v *analysis.VariantSummary, columns []column) doc.Columns {
+	metrics := doc.Columns{Blocks: []doc.Block{sideEffects(r.ComparisonOf(v.Variant.ID))}}
 	titles := []string{sectionOperations}
 	for _, path := range analysis.Paths {
 		for _, subset := range analysis.Subsets {
@@ -63,9 +63,9 @@ func detailedMetrics(v *analysis.VariantSummary, columns []column) doc.Columns {
 }
 
 // sideEffects lists the comparisons with the baseline that count beside the primary metric.
-func sideEffects(v *analysis.VariantSummary) doc.Properties {
+func sideEffects(c *analysis.Comparison) doc.Properties {
 	list := doc.Properties{Title: "Side effects " + deltaHeading}
-	for _, effect := range v.SideEffects {
+	for _, effect := range c.SideEffects {
 		cell := changeCell(&effect)
 		list.Items = append(list.Items,
 			doc.Property{Name: columnOf(effect.Metric).Name, Value: cell.Text, Range: cell.Range, Tone: cell.Tone})

@@ -6,7 +6,9 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"raftlab/bench/internal/design"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/testsupport/runtest"
 )
 
 // mixedOutageReport has a load of puts and gets, whose downtimes are recorded unless they are 0.
@@ -15,7 +17,7 @@ func mixedOutageReport(putNs, getNs int64) *Report {
 	for _, v := range r.Run.Variants {
 		v.Config["op"] = "mixed"
 	}
-	r.Run.Experiment.GroupBy = []string{"events"}
+	runtest.Plan(r.Run, design.Question{GroupBy: []string{"events"}, IsDescriptive: true})
 	for _, trial := range r.Run.TrialsOf("v02", results.TrialMeasured) {
 		trial.DowntimeNs = 2700e6
 		trial.DowntimeByOperation = map[string]int64{"put": putNs, "get": getNs}

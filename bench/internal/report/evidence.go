@@ -2,116 +2,125 @@ package report
 
 import (
 	"fmt"
-	"slices"
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/stats"
 )
 
-// A conclusion quotes only the figures that decide it. The tables have the rest.
+// A conclusion quotes the deciding pair of its result. The tables have the rest, except for a loss or a
+// trade-off that the change in the primary metric does not show.
 
-// decidingEvidence returns the main reason to avoid a variant by the primary metric, and the main one
-// by any other, which the table's changes would not explain. If there is neither, it returns the
-// comparison with the best variant that allows the largest difference. Both may be nil.
-func decidingEvidence(result *analysis.Result) (primary, secondary *analysis.Comparison) {
-	for _, j := range result.Advice.Avoid { // the largest loss comes first
-		isBaseline := j.Variant == result.Baseline // what a change gains matters even more
-		switch isPrimary := j.Evidence.Metric == result.Metric; {
-		case isPrimary && (primary == nil || isBaseline):
-			primary = j.Evidence
-		case !isPrimary && (secondary == nil || isBaseline):
-			secondary = j.Evidence
-		}
+// StateEvidence words the deciding pair of a result, and then whatever else its table would not explain. It
+// returns "" if there is neither.
+func (r *Report) StateEvidence(result *judge.Result) string {
+	return phrase.Join(" ", r.StateLosses(result), r.StateTradeOff(result))
+}
+
+// StateLosses is like StateEvidence, but leaves out what [Report.StateTradeOff] words.
+func (r *Report) StateLosses(result *judge.Result) string {
+	var pair, loss string
+	if !isPairATradeOff(result) {
+		pair = r.StateComparison(result, result.Pair)
 	}
-	if len(result.Advice.Avoid) == 0 {
-		for _, j := range slices.Concat(result.Advice.Undecided, result.Advice.Good) {
-			if j.Evidence != nil && (primary == nil || j.Evidence.Ratio.MaxFactor() > primary.Ratio.MaxFactor()) {
-				primary = j.Evidence
-			}
-		}
+	if pair == "" || !r.isBeyondTable(result, result.Pair) { // one such figure is enough
+		loss = r.StateComparison(result, r.lossBeyondTable(result))
 	}
-	return primary, secondary
+	return phrase.Join(" ", pair, loss)
 }
 
-// StateEvidence words the figures that decide the advice of a result. It returns "" if there are none.
-func (r *Report) StateEvidence(result *analysis.Result) string {
-	primary, _ := decidingEvidence(result)
-	return phrase.Join(" ", r.stateComparison(result, primary), r.StateSecondaryLoss(result), r.StateTradeOff(result))
+// StateEvidenceBeyondTable is like StateEvidence, but omits the deciding pair if a table shows it.
+func (r *Report) StateEvidenceBeyondTable(result *judge.Result) string {
+	c := r.lossBeyondTable(result)
+	if pair := result.Pair; pair != nil && r.isBeyondTable(result, pair) && !isPairATradeOff(result) {
+		c = pair
+	}
+	return phrase.Join(" ", r.StateComparison(result, c), r.StateTradeOff(result))
 }
 
-// StateEvidenceBeyondTable words the figures behind the advice that a table does not show, if it only compares
-// the primary metric with the baseline. It returns "" if there are none.
-func (r *Report) StateEvidenceBeyondTable(result *analysis.Result) string {
-	return phrase.Join(" ",
-		r.stateComparison(result, r.lossBeyondTable(result)), r.StateSecondaryLoss(result), r.StateTradeOff(result))
+// isPairATradeOff reports whether [Report.StateTradeOff] words the deciding pair of a result.
+func isPairATradeOff(result *judge.Result) bool {
+	row := result.MainTradeOff()
+	return row != nil && result.IsPair(row.Gain)
 }
 
-// lossBeyondTable returns the largest loss in the primary metric between two variants of which neither
-// differs significantly from the baseline, or nil.
-func (r *Report) lossBeyondTable(result *analysis.Result) *analysis.Comparison {
-	differs := func(id string) bool { return id != result.Baseline && r.Variant(id).Ratio.Significant() }
-	for _, j := range result.Advice.Avoid {
-		if e := j.Evidence; e.Metric == result.Metric && !e.IsBound && !differs(e.Variant) && !differs(e.Baseline) {
-			return e
+// lossBeyondTable returns the largest reason to avoid a variant that its table does not show, or nil.
+func (r *Report) lossBeyondTable(result *judge.Result) *analysis.Comparison {
+	for _, row := range result.With(judge.Avoid) {
+		if r.isBeyondTable(result, row.Defeat) {
+			return row.Defeat
 		}
 	}
 	return nil
 }
 
-// StateSecondaryLoss words the main reason to avoid a variant that is not in the primary metric, or returns "".
-func (r *Report) StateSecondaryLoss(result *analysis.Result) string {
-	_, secondary := decidingEvidence(result)
-	return r.stateComparison(result, secondary)
+// isBeyondTable reports whether a significant comparison is by another metric than that of a result's table, or
+// between two variants of which neither differs significantly from the baseline.
+func (r *Report) isBeyondTable(result *judge.Result, c *analysis.Comparison) bool {
+	differs := func(id string) bool { return r.ComparisonOf(id).OrBestCase().Significant() }
+	return c.Significant() && (c.Metric != result.Metric || !differs(c.Variant) && !differs(c.Baseline))
 }
 
-// stateComparison words a comparison of two variants as a sentence. It returns "" for nil.
-func (r *Report) stateComparison(result *analysis.Result, evidence *analysis.Comparison) string {
-	if evidence == nil {
+// StateComparison words a comparison of two variants of a result as a sentence. It returns "" if c is nil or has
+// no ratio.
+func (r *Report) StateComparison(result *judge.Result, c *analysis.Comparison) string {
+	if c == nil || c.Ratio.N == 0 {
 		return ""
 	}
-	c := *evidence
+	named := *c
 	names := r.shortNames([]string{c.Variant, c.Baseline})
-	c.Name = names[0]
-	clause := phrase.Comparison(&c)
-	if c.Verdict == stats.Worse && result.Advice.IsGood(c.Variant) {
-		clause = fmt.Sprintf("%s is only slightly worse (%s, %s)", c.Name, phrase.Delta(c.Ratio), phrase.CI(c.Ratio))
+	named.Name = names[0]
+	clause := phrase.Comparison(&named)
+	if c.Verdict == stats.Worse && result.Recommends(c.Variant) {
+		clause = fmt.Sprintf("%s is only slightly worse (%s, %s)", named.Name, phrase.Delta(c.Ratio), phrase.CI(c.Ratio))
 	}
-	return fmt.Sprintf("Compared with %s, %s.", names[1], clause)
+	return fmt.Sprintf("Compared with %s, %s%s.", names[1], clause, r.LoadOf(result, c))
 }
 
-// mainTradeOff returns the judgment whose gain and loss a conclusion quotes, or nil.
-func mainTradeOff(result *analysis.Result) *analysis.Judgment {
-	for _, j := range result.Advice.Undecided {
-		if j.Gain != nil && j.Variant != result.Baseline { // as in the tables, the baseline is a denominator
-			return &j
+// LoadOf names the load of a comparison, as in " with 2 clients". It returns "" unless the result combines
+// several loads.
+func (r *Report) LoadOf(result *judge.Result, c *analysis.Comparison) string {
+	if result.Loads == 0 {
+		return ""
+	}
+	return " with " + r.Heading(r.ResultOf(c.Variant))
+}
+
+// StateDeclared words the comparisons that the design of a result declares, except for its deciding pair.
+func (r *Report) StateDeclared(result *judge.Result) string {
+	var text string
+	for _, c := range result.Declared {
+		if !result.IsPair(&c) {
+			text = phrase.Join(" ", text, r.StateComparison(result, &c))
 		}
 	}
-	return nil
+	return text
 }
 
 // StateTradeOff says what a variant of a result gains and what it pays for that. It returns "" unless
-// the result has a trade-off between two metrics.
-func (r *Report) StateTradeOff(result *analysis.Result) string {
-	j := mainTradeOff(result)
-	if j == nil {
+// the result has a trade-off between two metrics or loads.
+func (r *Report) StateTradeOff(result *judge.Result) string {
+	row := result.MainTradeOff()
+	if row == nil {
 		return ""
 	}
 	label := "Trade-off"
-	ids := analysis.VariantsOf(result.Advice.UndecidedFor(analysis.ReasonTradeOff))
+	ids := judge.VariantsOf(result.UndecidedFor(judge.ReasonTradeOff))
 	if len(ids) > 2 {
 		r.sortAsMeasured(ids)
 		label += " between " + listNames(r.shortNames(ids), humanize.List)
 	}
+	change := func(c *analysis.Comparison) string { return phrase.Change(c) + r.LoadOf(result, c) }
 	return fmt.Sprintf("%s: compared with %s, %s %s, but %s.",
-		label, r.nameInAdvice(j.Gain.Baseline), r.nameInAdvice(j.Variant), phrase.Change(j.Gain), phrase.Change(j.Loss))
+		label, r.nameInAdvice(row.Gain.Baseline), r.nameInAdvice(row.Variant), change(row.Gain), change(row.Loss))
 }
 
 // StateHiddenDifference words the largest difference that the primary metric of a result hides, unless
 // the advice has already taken care of it. It returns "" if there is none.
-func (r *Report) StateHiddenDifference(result *analysis.Result) string {
-	if mainTradeOff(result) != nil {
+func (r *Report) StateHiddenDifference(result *judge.Result) string {
+	if result.MainTradeOff() != nil {
 		return ""
 	}
 	for _, c := range result.HiddenDifferences() {
@@ -119,7 +128,7 @@ func (r *Report) StateHiddenDifference(result *analysis.Result) string {
 		if c.Verdict == stats.Better {
 			loser = c.Baseline
 		}
-		if !result.Advice.Avoids(loser) && !result.Advice.Avoids(c.Variant) {
+		if !result.Avoids(loser) && !result.Avoids(c.Variant) {
 			return "In addition, " + phrase.Comparison(&c) + "."
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/design"
 	"raftlab/bench/internal/eventscript"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
@@ -28,9 +29,16 @@ var (
 )
 
 func newReport(run *results.Run) *Report {
-	r := &Report{Run: run}
+	r := &Report{Run: runtest.Planned(run)}
 	Analyze(r)
 	return r
+}
+
+// replan gives the run of a report a new design, after a test has changed its variants or its question, and
+// analyzes it again.
+func replan(r *Report) {
+	runtest.Plan(r.Run, design.Question{})
+	Analyze(r)
 }
 
 func render(t *testing.T, write func(io.Writer) error) string {

@@ -5,16 +5,16 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 )
 
 // Heading says in plain words what sets a result apart from the others of its run, as in "2MiB values,
 // 3 clients, 2 ms RTT, codec=zero-copy". The tables have the full list, from [Report.FormatConditions].
-func (r *Report) Heading(result *analysis.Result) string {
+func (r *Report) Heading(result *judge.Result) string {
 	settings, variants := r.sharedSettings(result.Conditions)
 	defaults := experiment.DefaultSettings(nil)
 	distinctive := slices.Concat(r.ConditionAxes(), r.VaryingAxes())

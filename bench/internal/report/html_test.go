@@ -16,7 +16,9 @@ import (
 	"golang.org/x/net/html"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/design"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/testsupport/runtest"
 	"raftlab/internal/testutil"
 )
 
@@ -105,11 +107,11 @@ func TestInjection(t *testing.T) {
 		v.Variant.Params["chunking"] += attack
 		v.Variant.Name = attack
 		v.Name = attack
-		v.Verdict = attack
+		r.ComparisonOf(v.Variant.ID).Verdict = attack
 		v.Error = attack
 	}
-	for i := range r.Summary.Results {
-		result := &r.Summary.Results[i]
+	for i := range r.Answer.Results {
+		result := &r.Answer.Results[i]
 		result.Conditions = map[string]string{attack: attack}
 		result.Attribution = &analysis.Attribution{Slower: "v01", Faster: "v02", Stage: "write/" + attack}
 	}
@@ -164,7 +166,7 @@ func TestPageOfPlainLoad(t *testing.T) {
 	trial.LeaderProfile = r.Run.TrialsOf("v01", results.TrialProfile)[0].LeaderProfile
 	r.Run.Trials = []results.Trial{trial}
 	r.Run.Variants = r.Run.Variants[:1]
-	r.Run.Experiment.Plain = true
+	runtest.Plan(r.Run, design.Question{Kind: results.RunLoad})
 	r.Run.Warnings.Add(results.WarnTargetNote.New("note", "noisy"))
 	Analyze(r)
 

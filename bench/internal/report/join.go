@@ -18,7 +18,7 @@ func joinTable(r *Report, maxVariants int) doc.Table {
 	t.Columns = append(t.Columns, numberColumns(metrics...)...)
 
 	variants := 0
-	for _, group := range measuredVariants(r, r.Summary.Results, false).Groups {
+	for _, group := range measuredVariants(r, r.Answer.Results, false).Groups {
 		rows := slices.DeleteFunc(group.Rows, func(row variantRow) bool {
 			return row.Failed || row.Metrics[results.MetricJoinKeys].N == 0
 		})

@@ -20,8 +20,7 @@ func TestJoinRatesAreShown(t *testing.T) {
 			b.Run.Trials[i].SnapshotP99Ns = 77e6
 			b.Run.Trials[i].Join = &results.Join{Keys: 1_500_000, ValueBytes: 384e6, Seconds: 2}
 		}
-		r := &Report{Run: b.Run}
-		Analyze(r)
+		r := newReport(b.Run)
 		assert.Regexp(t, `join MB/s join keys/s .* 192 750k`, unwrap(renderText(t, r)), metric)
 		assert.Regexp(t, `(?s)join MB/s.*join keys/s.*192.*750k`, renderHTML(t, r), metric)
 		assert.Contains(t, unwrap(renderJSON(t, r)), `"join-keys/s": { "center": 750000,`, metric)

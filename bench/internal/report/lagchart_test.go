@@ -13,7 +13,7 @@ import (
 // The page charts the lag once, in a section of its own only if it matters.
 func TestLagIsCharted(t *testing.T) {
 	for _, fallsBehind := range []bool{false, true} {
-		r := &Report{Run: runtest.TwoLoads(runtest.Quiet, runtest.Quiet)}
+		r := &Report{Run: runtest.Planned(runtest.TwoLoads(runtest.Quiet, runtest.Quiet))}
 		trial := &r.Run.Trials[0]
 		trial.FollowerLags = []results.FollowerLag{{Node: 3, OffsetsS: []float64{0, 1, 2, 3}, LagsS: []float64{0, 1, 2, 1}}}
 		if fallsBehind {

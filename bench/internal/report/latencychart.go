@@ -67,7 +67,7 @@ func isDrawable(h *results.Histogram) bool { return h != nil && analysis.HasSamp
 // is not, because it lacks the slowest requests.
 func hasDistribution(v *analysis.VariantSummary) bool { return isDrawable(v.Latency) && !v.Overloaded }
 
-// selectLatencies returns the histograms of the operation type that the primary metric is about, or
+// selectLatencies returns the histograms of the operation type that was judged, or
 // else of all operations. It returns nil if no variant has a histogram that is worth drawing.
 func selectLatencies(r *Report) *latencies {
 	s := selectVariants(r, hasDistribution)
@@ -75,7 +75,7 @@ func selectLatencies(r *Report) *latencies {
 		return nil
 	}
 	op := results.AllOperations
-	if m, isChosen := results.LookupMetric(r.Run.Experiment.Metric); isChosen {
+	if m, ok := results.LookupMetric(r.ResultOf(s.variants[s.reference].Variant.ID).DecidingMetric()); ok {
 		op = m.Operation()
 	}
 	all := &latencies{selection: s, requests: "requests"}

@@ -3,6 +3,7 @@ package report
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -49,9 +50,6 @@ func uniformReport(longest ...time.Duration) *Report {
 	for i, latency := range longest {
 		v := b.AddMeasured(1e9/latency.Seconds()/1e8, float64(latency)/2, fmt.Sprint("codec=c", i))
 		v.Baseline = i == 0
-		if i > 0 {
-			v.BaselineID = "v01"
-		}
 	}
 	b.AddTrials()
 	for i, v := range b.Run.Variants {
@@ -115,6 +113,23 @@ func TestPercentileChartEndsAtFailures(t *testing.T) {
 	}
 }
 
+// Without a chosen metric, a mix of sizes at a fixed rate is judged by its small requests, as with --explain.
+func TestLatencyChartsShowWhatWasJudged(t *testing.T) {
+	r := uniformReport(9*time.Millisecond, 20*time.Millisecond)
+	for i, v := range r.Run.Variants {
+		maps.Copy(v.Config, map[string]string{"rate": "400", "large-value-size": "1MiB", "large-value-ratio": "0.01"})
+		for _, trial := range r.Run.TrialsOf(v.ID, results.TrialMeasured) {
+			for op, longest := range map[string]time.Duration{"small": 8 * time.Millisecond >> i, "large": 9e6} {
+				trial.Histograms[op] = uniformHistogram(1000, longest, 0)
+				trial.Response[op] = percentilesOf(trial.Histograms[op])
+			}
+		}
+	}
+	replan(r)
+	require.Equal(t, "small-"+results.MetricP99, r.Answer.Results[0].DecidingMetric())
+	assert.Equal(t, "small requests", selectLatencies(r).requests)
+}
+
 func TestLatencyChartsFollowTheMetricsOperationType(t *testing.T) {
 	r := uniformReport(9 * time.Millisecond)
 	r.Run.Experiment.Metric = "get-p99-latency-ns"
@@ -123,7 +138,7 @@ func TestLatencyChartsFollowTheMetricsOperationType(t *testing.T) {
 		trial.Histograms["get"] = uniformHistogram(1000, time.Millisecond, 0)
 		trial.Response["get"] = percentilesOf(trial.Histograms["get"])
 	}
-	Analyze(r)
+	replan(r)
 	assert.Equal(t, "p99 is 990 µs, and the slowest of the successful gets took 1 ms.", percentileChart(r).Takeaway)
 }
 
@@ -274,7 +289,7 @@ func TestTimelineChart(t *testing.T) {
 	for _, trial := range r.Run.TrialsOf("v02", results.TrialMeasured) {
 		trial.CatchUpS = float64(5 - trial.Repetition)
 	}
-	Analyze(r)
+	replan(r)
 	assert.Contains(t, timelineCharts(r)[0].Takeaway, "the catch-up time was 3 s")
 }
 

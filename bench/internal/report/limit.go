@@ -14,7 +14,7 @@ const limitKey = "limit"
 // LimitHeading is the heading above the texts of [LimitCell].
 const LimitHeading = "at the limit"
 
-var limitColumn = column{Metric: results.Metric{
+var limitColumn = column{describe: LimitCell, Metric: results.Metric{
 	Key:   limitKey,
 	Name:  LimitHeading,
 	Title: "what happened to the appends or values that exceeded max-message-size, or to a follower",

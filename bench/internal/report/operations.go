@@ -41,7 +41,7 @@ func operationsTable(r *Report, maxVariants int) doc.Table {
 			doc.TextColumns("op"),
 			doc.NumberColumns("downtime", "ops/s", "errors"),
 			doc.NumberColumns(percentiles...),
-			doc.NumberColumns(operationDeltaHeading(mixed), phrase.CILabel),
+			doc.NumberColumns(operationDeltaHeading(r, mixed), phrase.CILabel),
 		),
 	}
 	if len(mixed) > maxVariants {
@@ -66,7 +66,7 @@ func operationsTable(r *Report, maxVariants int) doc.Table {
 				row = append(row, latency.PlainText())
 			}
 			var delta Cell
-			if c := v.ComparisonOf(op); c != nil && c.HasEvidence() {
+			if c := r.ComparisonOf(v.Variant.ID).ForOperation(op); c != nil && c.HasEvidence() {
 				delta = changeCell(c)
 			}
 			t.AddRow(append(row, delta.Text, delta.Range)...)
@@ -79,11 +79,11 @@ func operationsTable(r *Report, maxVariants int) doc.Table {
 
 // operationDeltaHeading names the latency by which operation types are compared with the baseline,
 // as in "p99 vs baseline".
-func operationDeltaHeading(variants []*analysis.VariantSummary) string {
+func operationDeltaHeading(r *Report, variants []*analysis.VariantSummary) string {
 	var latencies []string
 	for _, v := range variants {
 		for _, op := range v.Variant.OperationTypes() {
-			if c := v.ComparisonOf(op); c != nil {
+			if c := r.ComparisonOf(v.Variant.ID).ForOperation(op); c != nil {
 				latencies = append(latencies, strings.TrimPrefix(results.MetricByKey(c.Metric).Name, op+"-"))
 			}
 		}

@@ -17,7 +17,7 @@ import (
 
 func TestReportComparesEachSizeClass(t *testing.T) {
 	var text strings.Builder
-	r := &report.Report{Run: runtest.WithSizes(results.MetricP99)}
+	r := &report.Report{Run: runtest.Planned(runtest.WithSizes(results.MetricP99))}
 	for _, trial := range r.Run.Trials {
 		large := trial.Response["large"]
 		large.Count = 200 // enough for a p99

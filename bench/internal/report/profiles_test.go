@@ -16,7 +16,7 @@ import (
 func profiledReport(change func(baseline, variant *results.Trial)) *Report {
 	b := runtest.NewBuilder(1, results.ExperimentInfo{Name: "x", Axes: []string{"batching"}, Repetitions: 4, DurationS: 1})
 	b.AddMeasured(100e3, 1e6, "batching=greedy").Baseline = true
-	b.AddMeasured(10e3, 1e6, "batching=none").BaselineID = "v01"
+	b.AddMeasured(10e3, 1e6, "batching=none")
 	b.AddTrials()
 
 	setProfile := func(t *results.Trial, dir string, opsPerS float64, syscalls, raft int64) {

@@ -7,8 +7,8 @@
 //	...
 //	err = r.Save() // writes report.html and results.json to the run directory
 //
-// A [Report] is plain data: the run, its analysis, and the [Findings] of its study. This package
-// never asks which study that was.
+// A [Report] is plain data: the run, its analysis, the judge's answer, and the [Findings] of its study.
+// This package never asks which study that was, and never compares variants itself.
 //
 // Each section of the document is one function that returns a [doc.Section], and layout.go has the
 // list that arranges them. To add a section, write its function and add it to that list. It then
@@ -26,6 +26,7 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
@@ -41,9 +42,11 @@ type Report struct {
 	Dir string
 	// Run is the recorded run.
 	Run *results.Run
-	// Summary is the analysis of Run.
+	// Summary has the metrics and the warnings of Run.
 	Summary analysis.Summary
-	// Findings is what the run's study makes of Summary.
+	// Answer says how its variants compare, and what follows from that.
+	Answer judge.Answer
+	// Findings is how the run's study words both.
 	Findings Findings
 	// Progress holds name-value pairs that describe a run in progress. It is nil for other runs.
 	Progress [][2]string
@@ -66,16 +69,18 @@ func Save(dir string, page doc.Document, reports []*Report) error {
 func (r *Report) Variant(id string) *analysis.VariantSummary { return r.Summary.Variant(id) }
 
 // ResultOf returns the result that has the variant with the given ID, or an empty one if there is none.
-func (r *Report) ResultOf(id string) *analysis.Result {
-	for i := range r.Summary.Results {
-		if result := &r.Summary.Results[i]; slices.Contains(result.Variants, id) {
-			return result
-		}
+func (r *Report) ResultOf(id string) *judge.Result { return r.Answer.ResultOf(id) }
+
+// ComparisonOf returns the comparison of a variant with its baseline, or that of an A/A control with its
+// original. It returns an empty one if there is none.
+func (r *Report) ComparisonOf(id string) *analysis.Comparison {
+	if i := slices.IndexFunc(r.Summary.Controls, func(c analysis.Comparison) bool { return c.Variant == id }); i >= 0 {
+		return &r.Summary.Controls[i]
 	}
-	return &analysis.Result{}
+	return cmp.Or(r.Answer.Row(id).Comparison, &analysis.Comparison{})
 }
 
 // PrimaryValue formats a variant's value for the metric of a result, such as "12.3k ops/s".
-func (r *Report) PrimaryValue(result *analysis.Result, id string) string {
+func (r *Report) PrimaryValue(result *judge.Result, id string) string {
 	return phrase.Metric(result.Metric, r.Variant(id).Metrics[result.Metric])
 }

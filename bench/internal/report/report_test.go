@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/testsupport/golden"
@@ -43,12 +44,12 @@ func visibleText(page string) string {
 // Each kind of experiment has the same conclusion in the terminal, on the page and in JSON, and no
 // line is too wide for the terminal.
 func TestGolden(t *testing.T) {
-	reports := map[string]*Report{}
-	for _, r := range []*Report{throughputReport(), chunkSizeReport(), storesReport(), failoverReport()} {
-		reports[string(r.Summary.Kind)] = r
+	reports := map[string]*Report{
+		"throughput": throughputReport(),
+		"comparison": chunkSizeReport(),
+		"stores":     storesReport(),
+		"downtime":   failoverReport(),
 	}
-	require.Len(t, reports, 4, "each kind of experiment needs a fixture")
-
 	for name, r := range reports {
 		t.Run(name, func(t *testing.T) {
 			text := renderText(t, r)
@@ -73,7 +74,7 @@ func TestGateSuggestsRepetitions(t *testing.T) {
 	r := chunkSizeReport()
 	r.Run.Experiment.MaxRegression = 0.02
 	r.Run.Trials = slices.DeleteFunc(r.Run.Trials, func(t results.Trial) bool { return t.Repetition > 2 })
-	Analyze(r)
+	replan(r)
 	assert.Regexp(t, "Narrow the intervals .* --repetitions 32\n", renderText(t, r))
 }
 
@@ -110,11 +111,13 @@ func TestEmptyRuns(t *testing.T) {
 	v := results.Variant{ID: "v01", Name: "default", Role: results.RoleMeasured}
 	run := &results.Run{Variants: []results.Variant{v}}
 	variants := []analysis.VariantSummary{{Variant: v}}
-	unknown := analysis.Result{Metric: results.MetricThroughput, Best: "x"}
+	unknown := judge.Result{Metric: results.MetricThroughput, Best: "x"}
 	for name, r := range map[string]*Report{
-		"no variants":     {Run: &results.Run{}},
-		"one variant":     {Run: run, Summary: analysis.Summary{Variants: variants}},
-		"unknown variant": {Run: run, Summary: analysis.Summary{Variants: variants, Results: []analysis.Result{unknown}}},
+		"no variants": {Run: &results.Run{}},
+		"one variant": {Run: run, Summary: analysis.Summary{Variants: variants}},
+		"unknown variant": {
+			Run: run, Summary: analysis.Summary{Variants: variants}, Answer: judge.Answer{Results: []judge.Result{unknown}},
+		},
 	} {
 		for format, output := range renderBoth(t, r) {
 			assert.NotRegexp(t, `NaN|Inf\b`, output, "%s, %s", name, format)
@@ -131,12 +134,12 @@ func TestJSON(t *testing.T) {
 	}
 	Analyze(r)
 	encoded := renderJSON(t, r)
-	assert.Equal(t, 6, strings.Count(encoded, `"ratio":`), "two working variants, each also in the result and its advice")
+	assert.Equal(t, 5, strings.Count(encoded, `"ratio":`), "two rows, the defeat of each, and the pair")
 
 	var got jsonDocument
 	require.NoError(t, json.Unmarshal([]byte(encoded), &got))
 	require.Len(t, got.Results, 1)
-	assert.Equal(t, r.Summary.Results[0], got.Results[0].Result)
+	assert.Equal(t, r.Answer.Results[0], got.Results[0].Result)
 	assert.Equal(t, r.Conclusions()[0].Text, got.Results[0].Conclusion)
 	assert.Equal(t, r.Summary.Variants[1].Metrics, got.Variants[1].Metrics)
 	assert.Equal(t, []string{"v01, repetition 1: key 1 is missing"}, got.Violations)
@@ -193,7 +196,7 @@ func TestCensoredDowntime(t *testing.T) {
 func TestInconclusiveResultHasNoBestInJSON(t *testing.T) {
 	for want, variant := range map[string][]float64{"": runtest.MayGain, "v01": runtest.Quiet} {
 		r := newReport(runtest.Comparison(runtest.Throughputs{"codec=a": runtest.Quiet, "codec=b": variant}))
-		var decoded struct{ Results []analysis.Result }
+		var decoded struct{ Results []judge.Result }
 		require.NoError(t, json.Unmarshal([]byte(renderJSON(t, r)), &decoded))
 		require.Len(t, decoded.Results, 1)
 		assert.Equal(t, want, decoded.Results[0].Best)

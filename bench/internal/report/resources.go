@@ -63,7 +63,7 @@ func resourcesBlock(r *Report) doc.Block {
 // resourcesTable has a row for each variant that worked, unless its cells in all columns are empty.
 func resourcesTable(r *Report, columns []doc.Column, cellsOf func(*analysis.VariantSummary) []string) doc.Table {
 	t := doc.Table{Columns: append(doc.TextColumns("variant"), columns...)}
-	for _, group := range measuredVariants(r, r.Summary.Results, false).Groups {
+	for _, group := range measuredVariants(r, r.Answer.Results, false).Groups {
 		title := group.Title
 		for _, row := range group.Rows {
 			v := row.VariantSummary

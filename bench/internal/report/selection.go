@@ -37,8 +37,8 @@ func WorkingVariants(r *Report) []*analysis.VariantSummary {
 
 // selectVariants chooses at most chart.MaxSeries of the variants that have the data for a chart. If
 // there are more, it prefers those that ran under the conditions of the baseline, and among these
-// the baseline, the best, and then those whose latency differs most. It returns nil if there are
-// none.
+// the baseline, the best, the deciding pair, and then those whose latency differs most. It returns nil
+// if there are none.
 func selectVariants(r *Report, hasData func(*analysis.VariantSummary) bool) *selection {
 	all := slices.DeleteFunc(WorkingVariants(r), func(v *analysis.VariantSummary) bool { return !hasData(v) })
 	if len(all) == 0 {
@@ -46,7 +46,6 @@ func selectVariants(r *Report, hasData func(*analysis.VariantSummary) bool) *sel
 	}
 	reference := referenceVariant(r, all)
 	result := r.ResultOf(reference.Variant.ID)
-	best := r.Variant(result.Best)
 
 	isOutside := func(v *analysis.VariantSummary) bool { return r.ResultOf(v.Variant.ID) != result }
 	candidates := all
@@ -55,8 +54,10 @@ func selectVariants(r *Report, hasData func(*analysis.VariantSummary) bool) *sel
 		candidates = group
 	}
 	chosen := []*analysis.VariantSummary{reference}
-	if best != reference && slices.Contains(candidates, best) {
-		chosen = append(chosen, best)
+	for _, v := range candidates {
+		if v != reference && (v.Variant.ID == result.Best || isPaired(result, v.Variant.ID)) {
+			chosen = append(chosen, v)
+		}
 	}
 	for len(chosen) < min(len(candidates), chart.MaxSeries) {
 		chosen = append(chosen, mostDifferent(candidates, chosen))

@@ -1,8 +1,6 @@
 package report
 
 import (
-	"cmp"
-	"math"
 	"slices"
 
 	"raftlab/bench/internal/analysis"
@@ -33,8 +31,8 @@ func sequenceSection(r *Report) doc.Section {
 	return doc.Section{ID: "messages", Title: "Messages", Detail: doc.Full, Blocks: []doc.Block{charts, hint}}
 }
 
-// SequenceDiagrams draws the requests of a run's baseline, beside those of the variant that differs most, and
-// then any transfer of a snapshot. It reads the recordings, and returns nil if there are none.
+// SequenceDiagrams draws the requests of a run's deciding pair side by side, and then any transfer of a
+// snapshot. It reads the recordings, and returns nil if there are none.
 func SequenceDiagrams(r *Report) []*chart.Sequence {
 	variants := sequenceVariants(r)
 	var sides []sequence.Variant
@@ -74,38 +72,13 @@ func SequenceDiagrams(r *Report) []*chart.Sequence {
 	return diagrams
 }
 
-// sequenceVariants returns the baseline and the variant of the comparison with the largest ratio, up or down,
-// of which both sides were recorded. If there is none, it returns one recorded variant, or nil.
+// sequenceVariants returns the [judge.Answer.Subjects] among the variants that were recorded.
 func sequenceVariants(r *Report) []*analysis.VariantSummary {
-	var comparisons []analysis.Comparison
-	for i := range r.Summary.Results {
-		for _, c := range r.Summary.Results[i].Comparisons {
-			isEligible := r.Findings.Drawn == "" || c.Variant == r.Findings.Drawn
-			if isEligible && r.RecordedTrial(c.Baseline) != nil && r.RecordedTrial(c.Variant) != nil {
-				comparisons = append(comparisons, c)
-			}
-		}
+	var variants []*analysis.VariantSummary
+	for _, id := range r.Answer.Subjects(func(id string) bool { return r.RecordedTrial(id) != nil }) {
+		variants = append(variants, r.Variant(id))
 	}
-	if len(comparisons) > 0 {
-		c := slices.MaxFunc(comparisons, func(a, b analysis.Comparison) int {
-			return cmp.Compare(sizeOfChange(&a), sizeOfChange(&b))
-		})
-		return []*analysis.VariantSummary{r.Variant(c.Baseline), r.Variant(c.Variant)}
-	}
-	for _, v := range r.Run.MeasuredVariants() {
-		if r.RecordedTrial(v.ID) != nil {
-			return []*analysis.VariantSummary{r.Variant(v.ID)}
-		}
-	}
-	return nil
-}
-
-// sizeOfChange ranks a halving like a doubling, and a comparison without a ratio last.
-func sizeOfChange(c *analysis.Comparison) float64 {
-	if c.Ratio.Center <= 0 {
-		return -1
-	}
-	return math.Abs(math.Log(c.Ratio.Center))
+	return variants
 }
 
 // distinguishingSettings names the settings of v that differ from those of other, even if they are defaults.
@@ -133,12 +106,11 @@ func distinguishingBatchSize(r *Report, v, other *analysis.VariantSummary) strin
 	return WritesPerAppend(a)
 }
 
-// primaryResult states the value by which a variant is compared, such as "throughput: 12.3k ops/s".
+// primaryResult states the value by which a variant is judged, such as "throughput: 12.3k ops/s".
 func primaryResult(r *Report, v *analysis.VariantSummary) string {
 	if !v.Worked() {
 		return "no valid result"
 	}
-	result := r.ResultOf(v.Variant.ID)
-	metric := results.MetricByKey(result.Metric)
+	metric := results.MetricByKey(r.ResultOf(v.Variant.ID).DecidingMetric())
 	return metric.Quantity + ": " + phrase.WithUnit(metric, v.Metrics[metric.Key])
 }

@@ -14,12 +14,12 @@ import (
 	"raftlab/bench/internal/testsupport/runtest"
 )
 
-func TestSequenceDiagramShowsTheVariantThatDiffersMost(t *testing.T) {
+func TestSequenceDiagramShowsTheDecidingPair(t *testing.T) {
 	b := runtest.NewBuilder(1, results.ExperimentInfo{Axes: []string{"batching"}, Repetitions: 4, DurationS: 1})
 	baseline := b.AddMeasured(1000, 1e6, "batching=greedy")
 	baseline.Baseline = true
-	b.AddMeasured(2000, 1e6, "batching=adaptive").BaselineID = baseline.ID
-	b.AddMeasured(300, 1e6, "batching=none").BaselineID = baseline.ID
+	b.AddMeasured(2000, 1e6, "batching=adaptive")
+	b.AddMeasured(300, 1e6, "batching=none")
 	for _, v := range b.Run.Variants {
 		v.Config["clients"] = "64" // a single client would not exercise batching
 	}
@@ -38,9 +38,9 @@ func TestSequenceDiagramShowsTheVariantThatDiffersMost(t *testing.T) {
 
 	diagrams := SequenceDiagrams(r)
 	require.Len(t, diagrams, 1)
-	require.Len(t, diagrams[0].Panels, 2, "%+v", r.Summary.Results)
+	require.Len(t, diagrams[0].Panels, 2, "%+v", r.Answer.Results)
 	assert.Equal(t, "batching=greedy", diagrams[0].Panels[0].Title)
-	assert.Equal(t, "batching=none", diagrams[0].Panels[1].Title)
+	assert.Equal(t, "batching=adaptive", diagrams[0].Panels[1].Title, "the winner, although another differs more")
 	assert.NotContains(t, diagrams[0].Panels[0].Subtitle, "per append")
 	assert.Contains(t, renderHTML(t, r), "A typical put")
 	assert.NotContains(t, renderText(t, r), "A typical put")
@@ -50,7 +50,6 @@ func TestSequenceDiagramShowsTheVariantThatDiffersMost(t *testing.T) {
 	assert.Contains(t, panels[0].Subtitle, ", 12.5 writes per append")
 	assert.Contains(t, panels[1].Subtitle, ", 1 write per append")
 
-	r.Findings.Drawn = b.Run.Variants[1].ID
 	delete(r.Summary.Variants[0].Variant.Params, "batching") // as in a run whose variants are generated
 	r.Summary.Variants[0].Variant.Config["batching"] = "greedy"
 	panels = SequenceDiagrams(r)[0].Panels

@@ -34,8 +34,8 @@ func simulationOf(reports []*Report) *results.Simulation {
 // verdicts, because the two are not alternatives.
 func ceilingSection(r *Report) doc.Section {
 	t := doc.Table{Columns: append(doc.TextColumns("variant"), doc.NumberColumns("measured", "simulated", "gap")...)}
-	for _, result := range r.Summary.Results {
-		for _, id := range result.Variants {
+	for _, result := range r.Answer.Results {
+		for _, id := range result.Variants() {
 			v := r.Variant(id)
 			for _, twin := range r.simulatedTwins(v) {
 				measured := v.Metrics[result.Metric]

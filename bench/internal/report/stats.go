@@ -5,6 +5,7 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
@@ -103,27 +104,23 @@ func ChangeStat(r *Report, c *analysis.Comparison) doc.Stat {
 	}
 }
 
-// ChangeStats shows the significant changes of a result: first that of the best variant, and then
+// ChangeStats shows the significant changes of a result: first that of the deciding pair, and then
 // the others from large to small. There are none if a warning or a lack of repetitions withholds
 // all advice.
-func ChangeStats(r *Report, result *analysis.Result) doc.Stats {
-	if result.Kind == analysis.Inconclusive && (result.Warning() != nil || result.Repetitions < result.MinRepetitions) {
+func ChangeStats(r *Report, result *judge.Result) doc.Stats {
+	if result.Kind == judge.Inconclusive && (result.Warning() != nil || result.Repetitions < result.MinRepetitions) {
 		return nil
 	}
-	if result.Kind == analysis.TradeOff && mainTradeOff(result) != nil {
+	if result.Kind == judge.TradeOff && result.MainTradeOff() != nil {
 		return nil // there may be no room for both sides, and either would mislead alone
 	}
-	bySize := slices.Clone(result.Comparisons)
-	if _, c := decidingEvidence(result); c != nil && c.Baseline == result.Baseline {
-		bySize = append(bySize, *c)
-	}
-	analysis.SortComparisons(bySize)
 	var changes doc.Stats
-	for _, c := range bySize {
-		if c.Variant == result.Best {
-			changes = slices.Insert(changes, 0, ChangeStat(r, &c))
-		} else {
-			changes = append(changes, ChangeStat(r, &c))
+	if pair := result.Pair; pair != nil {
+		changes = append(changes, ChangeStat(r, pair))
+	}
+	for _, c := range slices.SortedStableFunc(slices.Values(result.Comparisons()), analysis.OrderComparisons) {
+		if stat := ChangeStat(r, &c); !slices.Contains(changes, stat) {
+			changes = append(changes, stat)
 		}
 	}
 	return changes.Shown()
@@ -133,7 +130,7 @@ func ChangeStats(r *Report, result *analysis.Result) doc.Stats {
 func GoodValuesStat(r *Report, c *analysis.Curve) doc.Stat {
 	var values []string
 	for _, p := range c.Points {
-		if p.IsGood {
+		if r.Answer.Row(p.Variant).Advice == judge.Use {
 			values = append(values, phrase.SettingValue(c.Setting, p.Value))
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/testsupport/runtest"
 )
@@ -16,10 +17,10 @@ func TestNoLargeNumberForAWithheldGain(t *testing.T) {
 	r := newReport(runtest.Comparison(runtest.Throughputs{
 		"codec=a": runtest.Quiet, "codec=b": runtest.Scaled(2, runtest.Quiet),
 	}))
-	result := &r.Summary.Results[0]
+	result := &r.Answer.Results[0]
 	require.Len(t, ChangeStats(r, result), 1)
 
-	result.Kind = analysis.Inconclusive
-	result.Comparisons = append(result.Comparisons, analysis.Comparison{Warning: &results.Warning{}})
+	result.Kind = judge.Inconclusive
+	result.Rows = append(result.Rows, judge.Row{Comparison: &analysis.Comparison{Warning: &results.Warning{}}})
 	assert.Empty(t, ChangeStats(r, result), "another variant may be the best")
 }

@@ -24,8 +24,7 @@ func twoTargetsReport(first, second string, repetitions int, ratios ...float64) 
 	for i, ratio := range ratios {
 		baseline := b.AddMeasured(1000, 1e6, strings.Fields("target="+first+" "+loads[i])...)
 		baseline.Baseline = true
-		id := baseline.ID
-		b.AddMeasured(1000*ratio, 1e6, strings.Fields("target="+second+" "+loads[i])...).BaselineID = id
+		b.AddMeasured(1000*ratio, 1e6, strings.Fields("target="+second+" "+loads[i])...)
 	}
 	b.AddTrials()
 	return newReport(b.Run)

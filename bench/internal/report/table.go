@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
@@ -24,7 +25,7 @@ func tablesSection(r *Report, maxVariants int) doc.Section {
 
 // resultTables returns the tables of the study, or else tables of up to maxVariants variants.
 func resultTables(r *Report, maxVariants int) []doc.Table {
-	if len(r.Findings.Tables) > 0 || len(r.Summary.Results) == 0 {
+	if len(r.Findings.Tables) > 0 || len(r.Answer.Results) == 0 {
 		return r.Findings.Tables
 	}
 	measured := r.Run.MeasuredVariants()
@@ -48,8 +49,8 @@ func resultTables(r *Report, maxVariants int) []doc.Table {
 	}
 	if omitted {
 		last := &tables[len(tables)-1]
-		last.Notes = append(last.Notes,
-			fmt.Sprintf("Only baselines and the best variants are shown; the HTML report has all %d.", len(measured)))
+		last.Notes = append(last.Notes, fmt.Sprintf(
+			"Only baselines, the best variants and their rivals are shown; the HTML report has all %d.", len(measured)))
 	}
 	return tables
 }
@@ -59,18 +60,18 @@ func resultTables(r *Report, maxVariants int) []doc.Table {
 const maxConditionColumns = 2
 
 // variantsTable returns the variants of some results for the brief report. It omits those that
-// curves show. If abridge is set, it shows only baselines and the best variants, and isComplete
-// says whether those were all.
-func variantsTable(r *Report, all []analysis.Result, abridge bool) (t doc.Table, isComplete bool) {
+// curves show. If abridge is set, it shows only baselines, the variants to use and the deciding
+// pairs, and isComplete says whether those were all.
+func variantsTable(r *Report, all []judge.Result, abridge bool) (t doc.Table, isComplete bool) {
 	list := newVariantList(r, all)
 	// The number of keys merely follows from the value size.
 	axes := slices.DeleteFunc(r.ConditionAxes(), func(axis string) bool { return axis == "keys" })
-	saysMoreThanColumns := func(result analysis.Result) bool {
+	saysMoreThanColumns := func(result judge.Result) bool {
 		inColumns := phrase.Settings(result.Conditions, r.Run.Experiment.Axes)
 		heading := r.FormatConditions(result.Conditions)
 		return heading != inColumns && heading != defaultSettings
 	}
-	useSubheadings := len(axes) > maxConditionColumns || hasLongValues(r.Summary.Results, axes) ||
+	useSubheadings := len(axes) > maxConditionColumns || hasLongValues(r.Answer.Results, axes) ||
 		list.hasLimits() && len(axes) > 0 || slices.ContainsFunc(all, saysMoreThanColumns)
 	if !useSubheadings {
 		t, isComplete = fillVariantsTable(r, all, axes, false, abridge)
@@ -84,7 +85,7 @@ func variantsTable(r *Report, all []analysis.Result, abridge bool) (t doc.Table,
 // fillVariantsTable returns a [variantsTable] with all its columns. It has the conditions either in a column
 // for each of axes, or in subheadings.
 func fillVariantsTable(
-	r *Report, all []analysis.Result, axes []string, useSubheadings, abridge bool,
+	r *Report, all []judge.Result, axes []string, useSubheadings, abridge bool,
 ) (t doc.Table, isComplete bool) {
 	list := measuredVariants(r, all, false)
 	hasLimits := list.hasLimits()
@@ -120,7 +121,7 @@ func fillVariantsTable(
 			if useSubheadings && (i == 0 || group.Title == "") {
 				t.AddRow(r.FormatConditions(row.Conditions))
 			}
-			if abridge && i > 0 && !row.IsGood && !row.IsBest {
+			if abridge && i > 0 && !row.IsGood && !row.IsPaired {
 				isComplete = false
 				continue
 			}
@@ -149,8 +150,8 @@ func priorityOf(r *Report, key string) doc.Priority {
 
 func (l *variantList) hasLimits() bool { return l.Columns[len(l.Columns)-1].Key == limitKey }
 
-func hasIntervals(result analysis.Result) bool {
-	return slices.ContainsFunc(result.Comparisons, func(c analysis.Comparison) bool { return c.Ratio.HasInterval() })
+func hasIntervals(result judge.Result) bool {
+	return slices.ContainsFunc(result.Comparisons(), func(c analysis.Comparison) bool { return c.Ratio.HasInterval() })
 }
 
 // deltaHeading heads a column of changes that are followed by their intervals.
@@ -186,8 +187,8 @@ func (row *variantRow) plainCells(axes []string, columns []column) []string {
 
 // hasLongValues reports whether one of some conditions, such as events, is too wide for a column of
 // its own.
-func hasLongValues(all []analysis.Result, axes []string) bool {
-	return slices.ContainsFunc(all, func(result analysis.Result) bool {
+func hasLongValues(all []judge.Result, axes []string) bool {
+	return slices.ContainsFunc(all, func(result judge.Result) bool {
 		return slices.ContainsFunc(axes, func(axis string) bool { return len(result.Conditions[axis]) > doc.TextWidth/4 })
 	})
 }

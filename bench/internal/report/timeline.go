@@ -50,7 +50,7 @@ func timelineCharts(r *Report) []*chart.Chart {
 			perSchedule[i] = v
 		}
 	}
-	if len(perSchedule) > 1 || r.Run.Experiment.Metric != results.MetricDowntime {
+	if len(perSchedule) > 1 || !r.Run.Design.IsAbout(results.MetricDowntime) {
 		variants = perSchedule
 	}
 

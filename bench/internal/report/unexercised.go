@@ -8,6 +8,7 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/transport"
@@ -15,7 +16,7 @@ import (
 
 // ExplainUnexercised has a sentence for each counter that the load of a result did not raise, and
 // for each value that is large enough or too small. It returns "" if the load exercised all settings.
-func (r *Report) ExplainUnexercised(result *analysis.Result) string {
+func (r *Report) ExplainUnexercised(result *judge.Result) string {
 	var sentences, counters []string
 	subjects := map[string][]string{}
 	for _, u := range result.Unexercised {
@@ -33,7 +34,7 @@ func (r *Report) ExplainUnexercised(result *analysis.Result) string {
 			counters = append(counters, u.Lacks)
 		}
 		names := []string{u.Setting}
-		if result.Kind != analysis.NotExercised { // other values of the setting may have a verdict
+		if result.Kind != judge.NotExercised { // other values of the setting may have a verdict
 			names = r.shortNames(u.Variants[1:])
 		}
 		if !slices.Contains(subjects[u.Lacks], names[0]) {
@@ -68,7 +69,7 @@ func (r *Report) describeTooSmall(u *analysis.Unexercised) string {
 }
 
 // describeLargeEnough names the smallest of the values that the load cannot tell apart.
-func (r *Report) describeLargeEnough(result *analysis.Result, u *analysis.Unexercised) string {
+func (r *Report) describeLargeEnough(result *judge.Result, u *analysis.Unexercised) string {
 	values := r.unexercisedValues(u)
 	otherAxes := slices.DeleteFunc(r.comparedAxes(result), func(axis string) bool { return axis == u.Setting })
 	conditions := phrase.Join(" and ", "this load", phrase.Settings(r.Variant(u.Variants[0]).Variant.Params, otherAxes))
@@ -78,10 +79,10 @@ func (r *Report) describeLargeEnough(result *analysis.Result, u *analysis.Unexer
 
 // ExplainSnapshots names the settings that did not apply to the snapshots that the variants of some
 // results have sent. It returns "" if there are none.
-func (r *Report) ExplainSnapshots(of ...analysis.Result) string {
+func (r *Report) ExplainSnapshots(of ...judge.Result) string {
 	var ids, ignored []string
 	for i := range of {
-		ids = append(ids, of[i].Variants...)
+		ids = append(ids, of[i].Variants()...)
 	}
 	for _, id := range ids {
 		v := &r.Variant(id).Variant

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/report/phrase"
@@ -15,7 +16,7 @@ import (
 
 // variantsSection lists all measured variants on the page, each with its details.
 func variantsSection(r *Report) doc.Section {
-	if len(r.Summary.Results) == 0 {
+	if len(r.Answer.Results) == 0 {
 		return doc.Section{}
 	}
 	if r.Findings.Figures != nil {
@@ -45,8 +46,8 @@ func referencesTables(r *Report) []doc.ExpandableTable {
 		byTable = append(byTable, nil) // references need no result
 	}
 	tableOf := func(id string) int {
-		hasVariant := func(result analysis.Result) bool { return slices.Contains(result.Variants, id) }
-		return max(0, slices.IndexFunc(byTable, func(all []analysis.Result) bool {
+		hasVariant := func(result judge.Result) bool { return slices.Contains(result.Variants(), id) }
+		return max(0, slices.IndexFunc(byTable, func(all []judge.Result) bool {
 			return slices.ContainsFunc(all, hasVariant)
 		}))
 	}
@@ -54,7 +55,8 @@ func referencesTables(r *Report) []doc.ExpandableTable {
 	for n, all := range byTable {
 		var group variantGroup
 		for i := range r.Summary.Variants {
-			if v := &r.Summary.Variants[i]; v.Variant.Role != results.RoleMeasured && tableOf(v.Variant.BaselineID) == n {
+			v := &r.Summary.Variants[i]
+			if v.Variant.Role != results.RoleMeasured && tableOf(r.ComparisonOf(v.Variant.ID).Baseline) == n {
 				group.Rows = append(group.Rows, variantRow{VariantSummary: v})
 			}
 		}
@@ -93,7 +95,7 @@ func expandableTable(r *Report, list variantList) doc.ExpandableTable {
 			case group.Title == "":
 				row.Name = cmp.Or(r.Label(v.VariantSummary), r.fullName(v.VariantSummary))
 			}
-			if v.Variant.Baseline && (rows.Title != "" || rows.Axis != "") {
+			if v.IsBaseline && (rows.Title != "" || rows.Axis != "") {
 				row.Badge = "baseline"
 			}
 			if v.IsGood {
@@ -130,13 +132,14 @@ type variantRow struct {
 	*analysis.VariantSummary
 	Name       string            // omits the conditions
 	Conditions map[string]string // of its result
-	IsGood     bool              // see [analysis.Advice]
-	IsBest     bool              // see [analysis.Result.Best]
+	IsGood     bool              // it is to be used
+	IsBaseline bool              // of the other rows
+	IsPaired   bool              // it is a side of the deciding pair
 	Plotted    stats.Estimate    // its dot in the group's Plot, or zero
 }
 
 // newVariantList returns an empty list with the columns for some results.
-func newVariantList(r *Report, all []analysis.Result) variantList {
+func newVariantList(r *Report, all []judge.Result) variantList {
 	var list variantList
 	for _, c := range shownColumns(r, primaryMetricOf(r, all)) {
 		if c.section == "" {
@@ -150,7 +153,7 @@ func newVariantList(r *Report, all []analysis.Result) variantList {
 
 // measuredVariants lists the variants of some results, with a group for each. Variants that are compared
 // with nothing share the first group. With a dot plot, each group is sorted from best to worst.
-func measuredVariants(r *Report, all []analysis.Result, withPlot bool) variantList {
+func measuredVariants(r *Report, all []judge.Result, withPlot bool) variantList {
 	list := newVariantList(r, all)
 	var ungrouped variantGroup
 	for i := range all {
@@ -171,24 +174,30 @@ func measuredVariants(r *Report, all []analysis.Result, withPlot bool) variantLi
 	return list
 }
 
-func newVariantGroup(r *Report, result *analysis.Result) variantGroup {
+func newVariantGroup(r *Report, result *judge.Result) variantGroup {
 	group := variantGroup{Title: r.FormatConditions(result.Conditions)}
 	comparedAxes := r.comparedAxes(result)
-	for _, id := range result.Variants {
+	for _, id := range result.Variants() {
 		v := r.Variant(id)
 		name := phrase.WithElectionTimeout(cmp.Or(v.Name, phrase.Settings(v.Variant.Params, comparedAxes)), &v.Variant)
-		if name == "" && len(result.Variants) > 1 && v.Variant.Baseline {
+		if name == "" && len(result.Variants()) > 1 && v.Variant.Baseline {
 			name = "baseline"
 		}
 		group.Rows = append(group.Rows, variantRow{
 			VariantSummary: v,
 			Name:           name,
 			Conditions:     result.Conditions,
-			IsGood:         result.Advice.IsGood(id),
-			IsBest:         result.Best == id,
+			IsGood:         result.Recommends(id),
+			IsBaseline:     id == result.Baseline && len(result.Rows) > 1,
+			IsPaired:       isPaired(result, id),
 		})
 	}
 	return group
+}
+
+// isPaired reports whether a variant is a side of the deciding pair of its result.
+func isPaired(result *judge.Result, id string) bool {
+	return result.Pair != nil && (id == result.Pair.Variant || id == result.Pair.Baseline)
 }
 
 // addDotPlot sorts the group's rows by a column, from best to worst, and plots it on one axis.
@@ -201,7 +210,7 @@ func (g *variantGroup) addDotPlot(c *column) {
 			row.Plotted = e // a failure has no position
 		}
 		estimates = append(estimates, row.Plotted)
-		if row.Variant.Baseline {
+		if row.IsBaseline {
 			baseline = row.Plotted.Center
 		}
 	}

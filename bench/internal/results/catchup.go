@@ -1,16 +1,16 @@
 package results
 
 // Focus says whether the trials of a variant are about their load, or about a node that catches up.
-type Focus int
+type Focus string
 
 const (
 	// FocusLoad means that the resource usage covers all nodes and the whole window.
-	FocusLoad Focus = iota
+	FocusLoad Focus = ""
 	// FocusCatchUpUsage means that the trials also record a [CatchUpUsage].
-	FocusCatchUpUsage
+	FocusCatchUpUsage Focus = "catch-up-usage"
 	// FocusCatchUpTime means that, in addition, the catch-up time is the primary metric. The load is
 	// then only the background.
-	FocusCatchUpTime
+	FocusCatchUpTime Focus = "catch-up-time"
 )
 
 // CatchUpUsage is what a node used from its join or return until it had caught up.

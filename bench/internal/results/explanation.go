@@ -1,6 +1,10 @@
 package results
 
-import "raftlab/kv/setting"
+import (
+	"slices"
+
+	"raftlab/kv/setting"
+)
 
 // Explanation describes a run whose variants were generated, each by changing something in its baseline.
 type Explanation struct {
@@ -13,6 +17,9 @@ type Explanation struct {
 	IsCPUBound bool `json:"cpu_bound,omitempty"`
 }
 
+// HasTried reports whether the screening has changed the named setting. e may be nil.
+func (e *Explanation) HasTried(name string) bool { return e != nil && slices.Contains(e.Tried, name) }
+
 // Change says how a generated variant differs from its baseline. Its new values are [Variant.Params].
 type Change struct {
 	// Role is that of the changed settings, or [setting.RoleHardware] if any of them has that role.
@@ -24,3 +31,8 @@ type Change struct {
 // IsAdvisable reports whether advice may concern the variant. Other hardware, another load or another
 // design shows what limits a system, but is not a setting that its user could choose.
 func (v *Variant) IsAdvisable() bool { return v.Change == nil || v.Change.Role == setting.RoleTuning }
+
+// ChangesHardware reports whether the variant was generated to show what other hardware would gain.
+func (v *Variant) ChangesHardware() bool {
+	return v.Change != nil && v.Change.Role == setting.RoleHardware
+}

@@ -58,8 +58,28 @@ func TestReadRunRejectsInvalidFiles(t *testing.T) {
 			want: `trial 2 refers to unknown variant "v77"`,
 		},
 		"unknown baseline": {
-			json: encode(func(r *Run) { r.Variants[1].BaselineID = "v77" }),
-			want: "variant v02 refers to unknown baseline v77",
+			json: encode(func(r *Run) { r.Design.Groups[0].Baseline = "v77" }),
+			want: `group 1: it refers to "v77", which is not among its variants`,
+		},
+		"unknown pair": {
+			json: encode(func(r *Run) { r.Design.Groups[0].Pairs = []Pair{{Baseline: "v01", Variant: "v77"}} }),
+			want: `group 1: it refers to "v77"`,
+		},
+		"unknown control": {
+			json: encode(func(r *Run) { r.Design.Groups[0].Control = &Control{Variant: "v77", Original: "v78"} }),
+			want: `group 1: its control duplicates the unknown variant "v78"`,
+		},
+		"unknown goal": {
+			json: encode(func(r *Run) { r.Design.Groups[0].Goal.Metric = "joy" }),
+			want: `group 1: its goal has the unknown metric "joy"`,
+		},
+		"variant in no group": {
+			json: encode(func(r *Run) { r.Design.Groups = nil }),
+			want: "the design has the variants [], but the run has",
+		},
+		"no design": {
+			json: encode(func(r *Run) { r.Design = Design{} }),
+			want: `the design has the unknown kind ""`,
 		},
 		"huge repetition": {
 			json: encode(func(r *Run) { r.Trials[0].Repetition = 1 << 40 }),
@@ -93,23 +113,4 @@ func TestReadRunIOErrorIsNotUsageError(t *testing.T) {
 	_, err := ReadRun(dir)
 	require.Error(t, err)
 	assert.NotErrorAs(t, err, new(*UsageError))
-}
-
-func TestReadRunRenamesTheProcessesTopology(t *testing.T) {
-	read := func(topology string) *Run {
-		settings := map[string]string{"topology": topology}
-		data, err := json.Marshal(Run{
-			Schema:     Schema,
-			Experiment: ExperimentInfo{Explicit: settings},
-			Variants:   []Variant{{ID: "v01", Name: "topology=" + topology, Params: settings, Config: settings}},
-			Skipped:    []Skipped{{Params: settings}},
-		})
-		require.NoError(t, err)
-		dir := t.TempDir()
-		require.NoError(t, os.WriteFile(filepath.Join(dir, RunFile), data, 0o600))
-		run, err := ReadRun(dir)
-		require.NoError(t, err)
-		return run
-	}
-	assert.Equal(t, read("multi-process"), read("processes"))
 }

@@ -55,6 +55,9 @@ func sampleRun() *Run {
 				Config: map[string]string{"op": "get"},
 			},
 		},
+		Design: Design{Kind: RunComparison, Groups: []Group{
+			{Variants: []string{"v01", "v02"}, Baseline: "v01", Goal: Goal{Purpose: PurposeChoose, Metric: MetricThroughput}},
+		}},
 		Trials: []Trial{
 			trial("v01", TrialMeasured, 1, OutcomeOK),
 			trial("v01", TrialMeasured, 2, OutcomeInvalid),

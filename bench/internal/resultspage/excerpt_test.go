@@ -17,7 +17,7 @@ import (
 )
 
 func analyze(run *results.Run) *report.Report {
-	r := &report.Report{Run: run}
+	r := &report.Report{Run: runtest.Planned(run)}
 	all.Analyze(r)
 	return r
 }

@@ -42,7 +42,6 @@ func parseFigure(t *testing.T, draw func(excerpt) (*chart.Image, error), run *re
 func transportsRun(topology string, speed float64) *results.Run {
 	b := runtest.NewBuilder(1, results.ExperimentInfo{
 		Axes:        []string{"peer-transport", "chunk-size"},
-		GroupBy:     []string{"peer-transport"},
 		Metric:      "ops/s",
 		Repetitions: 4,
 		DurationS:   1,
@@ -50,9 +49,8 @@ func transportsRun(topology string, speed float64) *results.Run {
 	for _, transport := range []string{"peer-transport=stream", "peer-transport=unary"} {
 		baseline := b.AddMeasured(speed, 1e6, transport, "chunk-size=64KiB")
 		baseline.Baseline = true
-		id := baseline.ID
-		b.AddMeasured(2*speed, 1e6, transport, "chunk-size=256KiB").BaselineID = id
-		b.AddMeasured(4*speed, 1e6, transport, "chunk-size=1MiB").BaselineID = id
+		b.AddMeasured(2*speed, 1e6, transport, "chunk-size=256KiB")
+		b.AddMeasured(4*speed, 1e6, transport, "chunk-size=1MiB")
 	}
 	for i := range b.Run.Variants {
 		b.Run.Variants[i].Config["topology"] = topology

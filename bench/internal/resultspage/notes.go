@@ -51,7 +51,7 @@ func mergeFailedReadBacks(warnings []results.Warning) []results.Warning {
 }
 
 func describeControl(r *report.Report) string {
-	control := analysis.WorstControl(r.Summary.Variants)
+	control := analysis.WorstControl(r.Summary.Controls)
 	if control == nil {
 		return ""
 	}
@@ -69,10 +69,9 @@ func isOmitted(r *report.Report, kind results.WarningKind) bool {
 		return true // the page describes the A/A control, and the guarantees of each store
 	case results.WarnErrors, results.WarnShortSliceErrors, results.WarnUnfinished, results.WarnInaccurateLatency:
 		// These say only what any fault does, or concern latencies.
-		metric := r.Run.Experiment.Metric
-		return metric == results.MetricDowntime || metric == results.MetricCatchUp
+		return r.Run.Design.IsAbout(results.MetricDowntime, results.MetricCatchUp)
 	case results.WarnNotCaughtUp:
-		return r.Run.Experiment.Metric == results.MetricDowntime // those tables have no catch-up time
+		return r.Run.Design.IsAbout(results.MetricDowntime) // those tables have no catch-up time
 	default:
 		return false
 	}
@@ -117,7 +116,7 @@ func describeSubject(r *report.Report, ids []string) string {
 			stores = append(stores, v.Params["target"])
 		}
 	}
-	if stores = slices.Compact(stores); len(stores) == 1 && analysis.ComparesStores(r.Run) {
+	if stores = slices.Compact(stores); len(stores) == 1 && r.Run.ComparesStores() {
 		return storeName(stores[0])
 	}
 	return ""

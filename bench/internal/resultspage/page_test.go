@@ -112,7 +112,8 @@ func TestDisturbedRuns(t *testing.T) {
 	incomplete.TrialsOf(incomplete.MeasuredVariants()[0].ID, results.TrialMeasured)[0].Outcome = results.OutcomeLate
 	unlucky := runtest.Quick()
 	control := unlucky.Variants[0]
-	control.ID, control.Role, control.BaselineID = "control", results.RoleAA, "v01"
+	control.ID, control.Role = "control", results.RoleAA
+	unlucky.Design.GroupOf("v01").Control = &results.Control{Variant: control.ID, Original: "v01"}
 	unlucky.Variants = append(unlucky.Variants, control)
 	for _, trial := range unlucky.TrialsOf("v01", results.TrialMeasured) {
 		slower := *trial

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/overview"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
@@ -43,36 +44,38 @@ func sharedConditions(groups []variantGroup) []string {
 // variantRow is a variant with the cells that identify it. All rows of a run have the same labels.
 type variantRow struct {
 	analysis.VariantSummary
-	labels     []doc.Property // the heading of each cell, and its text
-	isBaseline bool           // of the other rows in its group
-	ceiling    *variantRow    // its simulation; see [excerpt.WithCeiling]
+	change     analysis.Comparison // with its baseline; zero if there is none
+	labels     []doc.Property      // the heading of each cell, and its text
+	isBaseline bool                // of the other rows in its group
+	ceiling    *variantRow         // its simulation; see [excerpt.WithCeiling]
 }
 
 // groupsOf returns a group for each result, with its variants in the order of the experiment.
 // Downtimes form a single group, since the main interest is in how they differ between faults.
 func groupsOf(r *report.Report) []variantGroup {
 	var groups []variantGroup
-	for i := range r.Summary.Results {
-		result := &r.Summary.Results[i]
+	for i := range r.Answer.Results {
+		result := &r.Answer.Results[i]
 		group := variantGroup{conditions: describeConditions(r, result.Conditions)}
-		if j := slices.IndexFunc(r.Summary.Curves, func(c analysis.Curve) bool { return c.Covers(result) }); j >= 0 {
+		covers := func(c analysis.Curve) bool { return c.Covers(result.Variants()) }
+		if j := slices.IndexFunc(r.Summary.Curves, covers); j >= 0 {
 			group.curve = &r.Summary.Curves[j]
 		}
 		for _, variant := range r.Run.MeasuredVariants() {
-			if slices.Contains(result.Variants, variant.ID) {
+			if slices.Contains(result.Variants(), variant.ID) {
 				group.rows = append(group.rows, newRow(r, variant.ID, result))
 			}
 		}
 		groups = append(groups, group)
 	}
-	if r.Run.Experiment.Metric != results.MetricDowntime {
+	if !r.Run.Design.IsAbout(results.MetricDowntime) {
 		return groups
 	}
 
 	var healthy, faulty []variantRow
 	for _, group := range groups {
 		for _, row := range group.rows {
-			row.Comparison = analysis.Comparison{}
+			row.change = analysis.Comparison{}
 			row.isBaseline = false
 			if row.Variant.Config["events"] == "none" {
 				healthy = append(healthy, row)
@@ -84,10 +87,10 @@ func groupsOf(r *report.Report) []variantGroup {
 	return []variantGroup{{conditions: describeConditions(r, nil), rows: append(healthy, faulty...)}}
 }
 
-func newRow(r *report.Report, id string, result *analysis.Result) variantRow {
-	row := variantRow{VariantSummary: *r.Variant(id)}
+func newRow(r *report.Report, id string, result *judge.Result) variantRow {
+	row := variantRow{VariantSummary: *r.Variant(id), change: *r.ComparisonOf(id)}
 	row.labels = variantLabels(r, &row.Variant)
-	row.isBaseline = row.Variant.Baseline && len(result.Variants) > 1
+	row.isBaseline = id == result.Baseline && len(result.Rows) > 1
 	if curve := r.CurveOf(result); curve != nil { // its intervals are the band that the report draws
 		row.Metrics = maps.Clone(row.Metrics)
 		maps.Copy(row.Metrics, curve.Point(id).Metrics)
@@ -115,7 +118,7 @@ func intervalHeadingOf(rows []variantRow, metric string) string {
 
 // comparisonBy returns the comparison of the row with its baseline by a metric, or nil.
 func (row *variantRow) comparisonBy(metric string) *analysis.Comparison {
-	all := append([]analysis.Comparison{row.Comparison}, row.ByOperation...)
+	all := append([]analysis.Comparison{row.change}, row.change.ByOperation...)
 	i := slices.IndexFunc(all, func(c analysis.Comparison) bool {
 		// A curve shows the throughput of large values in MB/s, which changes as ops/s does.
 		return c.Metric == metric || c.Metric == results.MetricThroughput && metric == results.MetricBytesPerSecond
@@ -131,7 +134,7 @@ func (row *variantRow) comparisonBy(metric string) *analysis.Comparison {
 func formatChange(r *report.Report, c *analysis.Comparison) string {
 	size := phrase.Delta(c.Ratio)
 	bounds := phrase.DeltaBounds(c.Ratio)
-	if analysis.ComparesStores(r.Run) && c.Ratio.HasInterval() {
+	if r.Run.ComparesStores() && c.Ratio.HasInterval() {
 		size = fmt.Sprintf("%.2fx", c.Ratio.Center)
 		bounds = fmt.Sprintf("[%.2fx, %.2fx]", c.Ratio.Lo, c.Ratio.Hi)
 	}

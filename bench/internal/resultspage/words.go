@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
@@ -180,14 +180,14 @@ var (
 // headings.
 func variantLabels(r *report.Report, v *results.Variant) []doc.Property {
 	compared := slices.DeleteFunc(r.VaryingAxes(), func(axis string) bool {
-		return slices.ContainsFunc(r.Summary.Results, func(result analysis.Result) bool {
+		return slices.ContainsFunc(r.Answer.Results, func(result judge.Result) bool {
 			return result.Conditions[axis] != ""
 		})
 	})
 	switch {
-	case analysis.ComparesStores(r.Run):
+	case r.Run.ComparesStores():
 		return []doc.Property{{Name: "store", Value: describeStore(v, compared)}}
-	case r.Run.Experiment.Metric == results.MetricDowntime:
+	case r.Run.Design.IsAbout(results.MetricDowntime):
 		return []doc.Property{
 			{Name: "event", Value: describeEvent(v)},
 			{Name: "election timeout", Value: phrase.ElectionTimeout(v)},

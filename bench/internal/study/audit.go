@@ -26,7 +26,7 @@ func auditBuild(env *results.Environment) results.Warnings {
 func auditReads(m *experiment.Matrix) results.Warnings {
 	var warnings results.Warnings
 	for _, v := range m.Variants {
-		baselineVariant := m.Variant(v.BaselineID)
+		baselineVariant := m.Variant(m.Design.GroupOf(v.ID).Baseline)
 		if baselineVariant == nil || v.Role != results.RoleMeasured {
 			continue
 		}

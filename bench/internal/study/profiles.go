@@ -36,7 +36,7 @@ func (r *Repetitions) profileCount() int {
 		return variants
 	}
 	// These metrics time a single event. It is too short for a profile, and not bound by the CPU.
-	timesEvent := r.Runner.Experiment.Metric == results.MetricDowntime || r.Runner.focuses.AreCatchUpTimes()
+	timesEvent := r.Runner.Matrix.Design.IsAbout(results.MetricDowntime, results.MetricCatchUp)
 	isRequested := measure.FixedProfileDuration || measure.FixedProfileKind || measure.FixedProfileVariants
 	if timesEvent && !isRequested {
 		return 0
@@ -81,15 +81,18 @@ func (r *Repetitions) plannedProfiles() []lab.Batch {
 	return batches
 }
 
-// profileJobs returns the profile trials that the results so far call for: a baseline and the variant
-// that differs most from it, that baseline alone, or all variants that work.
+// profileJobs returns the profile trials that the results so far call for: the deciding pair, its baseline
+// alone, or all variants that work.
 func (r *Repetitions) profileJobs() []lab.Job {
 	if r.profileCount() == 0 {
 		return nil
 	}
 	runner := r.Runner
-	summary := runner.Summarize()
-	ids := analysis.MostDifferent(runner.Run, &summary)
+	summary, answer := runner.study.Analyze(runner.Run)
+	ids := answer.Subjects(func(id string) bool {
+		v := summary.Variant(id)
+		return v.Worked() && !v.Variant.IsSimulated()
+	})
 	ids = ids[:min(len(ids), r.profileCount())]
 	if r.Options.ProfileVariants == experiment.ProfileAll {
 		ids = nil
@@ -111,7 +114,7 @@ func (r *Repetitions) profileJobs() []lab.Job {
 		}
 		job := lab.Job{Variant: v, Kind: results.TrialProfile, Profile: options}
 		if !r.Options.FixedProfileDuration { // the end of a catch-up must not cut a given length short
-			job.Focus = runner.focuses[id]
+			job.Focus = runner.Matrix.Design.GroupOf(id).Goal.Focus
 		}
 		jobs = append(jobs, job)
 	}
@@ -144,7 +147,7 @@ func (r *Repetitions) Profile(ctx context.Context) error {
 	for _, j := range jobs {
 		// A profile should show as much garbage collection as the measured trials had.
 		policy := r.Policy
-		if r.slicing(r.comparisons[r.comparisonOf(j.Variant)]) == lab.Short {
+		if r.slicing(runner.Matrix.Design.GroupOf(j.Variant.ID)) == lab.Short {
 			policy.Memory = lab.StableMemory
 		}
 		b := lab.Batch{Jobs: []lab.Job{j}, Window: r.Options.Duration, Policy: policy}

@@ -17,6 +17,7 @@ import (
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/compare"
 	"raftlab/bench/internal/testsupport/labtest"
+	"raftlab/bench/internal/testsupport/runtest"
 )
 
 const twoVariants = "vary: {clients: [1, 2]}\n"
@@ -42,7 +43,7 @@ func TestComparedVariantsShareABatch(t *testing.T) {
 		slices.Sort(members)
 		got = append(got, fmt.Sprintf("%d: %s", b.Jobs[0].Repetition, strings.Join(members, " ")))
 	}
-	assert.ElementsMatch(t, []string{"1: 1a 1m 1m", "1: 8m 8m", "2: 1a 1m 1m", "2: 8m 8m"}, got)
+	assert.ElementsMatch(t, []string{"1: 1a 1m 1m", "1: 8a 8m 8m", "2: 1a 1m 1m", "2: 8a 8m 8m"}, got)
 	assert.True(t, s.Run.Complete)
 	assert.Len(t, s.Run.Trials, s.Run.TrialsPlanned)
 	assert.Equal(t, "confidence intervals need at least 4 repetitions, but this run has 2", s.Run.Warnings.String())
@@ -181,7 +182,7 @@ func TestRetryKeepsACrash(t *testing.T) {
 	}
 	l.Run(t, s)
 
-	summary := s.Summarize()
+	summary := runtest.Summarize(s.Run)
 	assert.Contains(t, summary.Warnings.Strings(), "batching=none, repetition 1: the trial failed: node 2 exited")
 	assert.Equal(t, 1.0, analysis.ErrorRates(s.Run, "v02", results.AllOperations, true)[0], "a gate counts the crash")
 	assert.Zero(t, analysis.ErrorRates(s.Run, "v01", results.AllOperations, true)[0], "but not the invalid trial")
@@ -202,7 +203,7 @@ func TestFailedVariantIsGivenUp(t *testing.T) {
 		}
 	}}
 	l.Run(t, s)
-	assert.Equal(t, map[string]int{"v01": 4, "v02": results.MaxConsecutiveFailures}, starts)
+	assert.Equal(t, map[string]int{"v01": 4, "v02": results.MaxConsecutiveFailures, "v03": 4}, starts)
 	assert.Equal(t, map[string]string{"v02": "no leader"}, s.Run.FailedVariants())
 }
 
@@ -252,5 +253,12 @@ func TestSimulationIsRetriedOnlyIfItDependsOnTheMachine(t *testing.T) {
 		}}
 		l.Run(t, s)
 		assert.Len(t, s.Run.AttemptsOf("v02", results.TrialMeasured), attempts, cores)
+	}
+}
+
+func TestFewRepetitionsWarnOnlyIfVariantsAreCompared(t *testing.T) {
+	for axis, isWarning := range map[string]bool{"tick": true, "link-delay": false} {
+		plan := newRunner(t, "vary: {"+axis+": [1ms, 5ms]}\nmeasure: {repetitions: 1}").Plan()
+		assert.Equal(t, isWarning, plan.Warnings.Has(results.WarnFewRepetitions), axis)
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/lab"
 	"raftlab/bench/internal/results"
@@ -32,7 +31,6 @@ type Runner struct {
 
 	study    Study
 	schedule Schedule
-	focuses  Focuses
 
 	// These are set when the run starts.
 	lab      Lab
@@ -43,7 +41,7 @@ type Runner struct {
 }
 
 // NewRun returns the record of a run that has not started. The caller adds its ID, its command, its
-// seed, its environment and the fields that select its study.
+// seed and its environment.
 func NewRun(e *experiment.Experiment, m *experiment.Matrix) *results.Run {
 	return &results.Run{
 		Schema: results.Schema,
@@ -54,13 +52,11 @@ func NewRun(e *experiment.Experiment, m *experiment.Matrix) *results.Run {
 			Axes:          m.Axes,
 			Explicit:      e.Explicit(),
 			BuiltIn:       m.BuiltIn(),
-			GroupBy:       slices.Clone(e.GroupBy),
 			GuaranteeAxes: m.GuaranteeAxes(),
 			Evidence:      m.Evidence(),
-			Plain:         e.Plain,
-			RateCurve:     e.RateCurve,
 			Metric:        e.Metric,
 		},
+		Design:  m.Design,
 		Presets: slices.Clone(e.Presets),
 		Skipped: slices.Clone(m.Skipped),
 		Trials:  []results.Trial{},
@@ -76,7 +72,6 @@ func NewRunner(study Study, run *results.Run, e *experiment.Experiment, m *exper
 		Run:        run,
 		Planner:    lab.NewPlanner(e, m, run.Environment.MemoryBytes),
 		study:      study,
-		focuses:    FindFocuses(run, m),
 	}
 	r.schedule = study.Schedule(r)
 	return r
@@ -233,7 +228,7 @@ func (r *Runner) notifyOfProblem(t *results.Trial) {
 	if t.Limit != nil && slices.Contains(r.Experiment.Subject, "chunking") { // it is what the experiment asks
 		return
 	}
-	if r.Experiment.Plain && r.Run.Experiment.Repetitions == 1 { // the result follows at once, with the reason
+	if r.Experiment.IsPlain() && r.Run.Experiment.Repetitions == 1 { // the result follows at once, with the reason
 		if len(t.Logs) > 0 {
 			r.observer.Notify("the logs of the servers are in " + filepath.Join(r.dir.Path, filepath.Dir(t.Logs[0])))
 		}
@@ -254,6 +249,3 @@ func (r *Runner) expect(batches []lab.Batch) {
 
 // save writes the run to its directory.
 func (r *Runner) save() error { return r.dir.WriteRun(r.Run) }
-
-// Summarize analyzes the trials so far as the runner's study does.
-func (r *Runner) Summarize() analysis.Summary { return r.study.Summarize(analysis.New(r.Run)) }

@@ -34,6 +34,7 @@ func TestSlicingRule(t *testing.T) {
 		sizes + "fixed: {op: mixed}":              lab.Long,
 		sizes + "fixed: {large-value-size: 1MiB}": lab.Long,
 		compared("calls", "unary", "batched"):     lab.Long,
+		"vary: {clients: [1, 2]}":                 lab.Long,
 
 		sizes + "fixed: {link-delay: 1ms}":                     lab.Whole,
 		sizes + "fixed: {link-delay@3: 1ms}":                   lab.Whole,
@@ -50,7 +51,7 @@ func TestSlicingRule(t *testing.T) {
 		sizes + "metric: memory":                               lab.Whole,
 		compared("link-delay", "0s", "1ms"):                    lab.Whole,
 		compared("topology", "multi-process", "in-process"):    lab.Whole,
-		"vary: {clients: [1, 2]}":                              lab.Whole,
+		"vary: {clients: [1, 2]}\ngroup-by: [clients]":         lab.Whole,
 	} {
 		r := newRunner(t, source)
 		for _, b := range r.Plan().Batches {

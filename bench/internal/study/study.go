@@ -1,11 +1,12 @@
 // Package study defines what a kind of run is. Each kind is a package below this one, and package
-// all decides which of them a run is. No other package needs to know.
+// all finds the one that the design of a run names.
 package study
 
 import (
 	"fmt"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/cli"
@@ -20,14 +21,14 @@ type Study interface {
 	// Schedule returns the schedule of a run. It must not modify the experiment.
 	Schedule(r *Runner) Schedule
 
-	// Summarize analyzes the run of a, which may be incomplete. It may change a.Confidence.
-	Summarize(a *analysis.Analyzer) analysis.Summary
+	// Analyze estimates the metrics of a run, which may be incomplete, and answers its question.
+	Analyze(run *results.Run) (analysis.Summary, judge.Answer)
 	// Findings puts the analysis into words. Every field of r but Findings is set.
 	Findings(r *report.Report) report.Findings
 
 	// Outcome returns an error unless a run that has ended normally achieved its purpose. The error
 	// comes from [Exitf] if it calls for an exit code other than that of a failure.
-	Outcome(run *results.Run, summary *analysis.Summary) error
+	Outcome(r *report.Report) error
 }
 
 // The exit codes of a run that worked, but did not achieve its purpose.

@@ -80,7 +80,7 @@ func startServer(t *testing.T, run *results.Run) (get func(path string) (*http.R
 }
 
 func TestHandler(t *testing.T) {
-	r := &report.Report{Run: runtest.Chunking()}
+	r := &report.Report{Run: runtest.Planned(runtest.Chunking())}
 	all.Analyze(r)
 	get := startServer(t, r.Run)
 	const killed = "/runs/killed%20%231%3F%2541/report.html"
@@ -169,7 +169,7 @@ func TestRunInProgress(t *testing.T) {
 	root := t.TempDir()
 	dir, err := results.CreateRunDir(filepath.Join(root, "now"))
 	require.NoError(t, err)
-	run := runtest.Chunking()
+	run := runtest.Planned(runtest.Chunking())
 	run.Complete = false
 	run.Ended = time.Time{}
 	run.Trials = run.Trials[:30]

@@ -3,7 +3,6 @@
 # then cancel less noise.
 #
 # Lingering can gain under that load, so it is also measured with 2 clients, for which it leaves the CPU idle.
-# group-by gives that load an A/A control too, because two repetitions of two clusters yield no interval.
 #
 # The variants stand for the same designs as in batching.
 name: batching-short

@@ -8,6 +8,5 @@ fixed: {conns: 4}
 vary:
   calls: [unary, batched]
   clients: [1, 16, 256, 1024]
-baseline: {calls: unary}
 group-by: [calls]
 measure: {warmup: 300ms, duration: 1s, repetitions: 4}

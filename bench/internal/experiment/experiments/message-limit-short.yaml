@@ -15,5 +15,8 @@ include:
   - {max-message-size: 1MiB, chunk-size: 1MiB}
   - {max-message-size: 4MiB, chunk-size: 4MiB}
 baseline: {peer-transport: stream, max-message-size: 4MiB, chunk-size: 4MiB}
+pairs:
+  - {peer-transport: stream, max-message-size: [4MiB, 32KiB]}
+  - {peer-transport: unary, max-message-size: [4MiB, 32KiB]}
 metric: MB/s
 measure: {warmup: 200ms, duration: 500ms, repetitions: 4, profile-duration: 0s}

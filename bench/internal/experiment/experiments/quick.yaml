@@ -9,4 +9,7 @@ include:
   - {op: put, calls: batched, clients: 256}
   - {op: get, calls: [unary, batched], clients: 256}
 baseline: {calls: unary}
+descriptive: true
+pairs:
+  - {calls: [unary, batched]}
 measure: {warmup: 300ms, duration: 1s, repetitions: 4}

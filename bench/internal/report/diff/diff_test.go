@@ -34,7 +34,7 @@ func newRun(name string, opsPerS float64, clients ...int) *results.Run {
 func side(dir string, runs ...*results.Run) Side {
 	s := Side{Dir: dir}
 	for _, run := range runs {
-		r := &report.Report{Dir: dir, Run: run}
+		r := &report.Report{Dir: dir, Run: runtest.Planned(run)}
 		if len(runs) > 1 {
 			r.Dir = filepath.Join(dir, run.Experiment.Name)
 		}

@@ -21,6 +21,8 @@ func Comparison(c *analysis.Comparison) string {
 		return name + " has no result (" + Problem(c) + ")"
 	case c.Warning != nil:
 		return c.Warning.String()
+	case !c.HasEvidence() && c.Ratio.N > 0:
+		return fmt.Sprintf("%s changes %s by %s", name, results.MetricByKey(c.Metric).Quantity, Tentative(c.Ratio))
 	case !c.HasEvidence():
 		return name + " needs more repetitions for a verdict"
 	case c.Significant(), c.Verdict == stats.Worse: // a gate can fail on a smaller loss
@@ -40,6 +42,14 @@ func Change(c *analysis.Comparison) string {
 	}
 	size := Join(" ", Delta(c.Ratio), Bound(c))
 	return fmt.Sprintf("%s %s (%s)", verb, results.MetricByKey(c.Metric).Quantity, Join(", ", size, CI(c.Ratio)))
+}
+
+// Tentative formats a ratio that has too few repetitions for an interval: "+67% (one trial)".
+func Tentative(ratio stats.Estimate) string {
+	if ratio.N == 1 {
+		return Delta(ratio) + " (one trial)"
+	}
+	return fmt.Sprintf("%s (%d trials)", Delta(ratio), ratio.N)
 }
 
 // Bound returns what follows the ratio of a comparison if that is only a bound, such as "or worse",

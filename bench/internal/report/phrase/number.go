@@ -17,15 +17,19 @@ import (
 const CILabel = "95% CI"
 
 // Equivalence returns the verdict for ratios whose intervals lie within the equivalence
-// margin, such as "equivalent within 5%". The bound is the smallest whole percentage that contains
-// all of the intervals.
+// margin, such as "equivalent within 5%".
 func Equivalence(ratios ...stats.Estimate) string {
+	return "equivalent within " + MaxDeviation(ratios...)
+}
+
+// MaxDeviation formats the smallest whole percentage that contains the intervals of all ratios.
+func MaxDeviation(ratios ...stats.Estimate) string {
 	const tolerance = 1e-9 // so that a rounding error doesn't turn 5% into 6%
 	percent := 1.0
 	for _, ratio := range ratios {
 		percent = max(percent, math.Ceil(100*ratio.MaxDeviation()-tolerance))
 	}
-	return fmt.Sprintf("equivalent within %.0f%%", percent)
+	return fmt.Sprintf("%.0f%%", percent)
 }
 
 // Value formats a value of a metric. Rates get no unit, because the metric's name is the

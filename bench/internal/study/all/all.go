@@ -1,8 +1,7 @@
-// Package all knows every study, and decides which of them a run is.
+// Package all knows every study, and finds the one that a run belongs to.
 package all
 
 import (
-	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/compare"
@@ -12,20 +11,18 @@ import (
 	"raftlab/bench/internal/study/ratecurve"
 )
 
-// For returns the study of a run. It is the only place that infers the kind of a run.
+// For returns the study that the design of a run names.
 func For(run *results.Run) study.Study {
-	switch {
-	case run.Experiment.MaxRegression > 0:
+	switch run.Design.Kind {
+	case results.RunGate:
 		return gate.Study{}
-	case run.Experiment.Explanation != nil:
+	case results.RunExplanation:
 		return explain.Study{}
-	case run.Experiment.RateCurve:
+	case results.RunRateCurve:
 		return ratecurve.Study{}
-	case run.Experiment.Plain:
+	case results.RunLoad:
 		return plain.Study{}
+	default:
+		return compare.Study{}
 	}
-	return compare.Study{}
 }
-
-// Summarize analyzes a run as its study does.
-func Summarize(run *results.Run) analysis.Summary { return For(run).Summarize(analysis.New(run)) }

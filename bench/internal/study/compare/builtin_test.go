@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
@@ -29,19 +29,19 @@ func TestBuiltinExperiments(t *testing.T) {
 			e := studytest.LoadExperiment(t, name)
 			assert.Regexp(t, `\?$`, e.Question)
 			run := studytest.Simulate(t, e, uint64(i))
-			summary := all.Summarize(run)
-			assert.NotEmpty(t, summary.Results)
-			for _, result := range summary.Results {
+			answer := studytest.Report(run).Answer
+			assert.NotEmpty(t, answer.Results)
+			for _, result := range answer.Results {
 				if result.Measured > 1 && name != "chunking-short" { // it asks only what works
 					assert.NotZero(t, result.Confidence, result.Conditions)
 				}
 			}
 			assert.NotRegexp(t, `  | [:.,;]`, studytest.Wording(t, run), "a name is missing")
 			checkConditions(t, e, run)
-			isCompared := func(v *results.Variant) bool { return v.BaselineID != "" && !v.IsSimulated() }
-			isControl := func(v results.Variant) bool { return v.Role == results.RoleAA }
-			if slices.ContainsFunc(run.MeasuredVariants(), isCompared) {
-				assert.True(t, slices.ContainsFunc(run.Variants, isControl), "no A/A control")
+			for _, g := range run.Design.Groups {
+				if g.Compares() && !run.Variant(g.Baseline).IsSimulated() {
+					assert.NotNil(t, g.Control, "no A/A control with %v", g.Conditions)
+				}
 			}
 		})
 	}
@@ -66,17 +66,17 @@ func checkConditions(t *testing.T, e *experiment.Experiment, run *results.Run) {
 	}
 
 	var plainHeadings []string
-	for _, result := range r.Summary.Results {
+	for _, result := range r.Answer.Results {
 		assert.NotContains(t, plainHeadings, r.Heading(&result))
 		plainHeadings = append(plainHeadings, r.Heading(&result))
 		heading := r.FormatConditions(result.Conditions)
 		var variants []*results.Variant
-		for _, id := range result.Variants {
+		for _, id := range result.Variants() {
 			variants = append(variants, run.Variant(id))
 		}
 		first := variants[0]
 		for _, axis := range r.VaryingAxes() {
-			isShared := len(variants) > 1 && first.Params[axis] != "" && !analysis.Varies(variants, axis)
+			isShared := len(variants) > 1 && first.Params[axis] != "" && !results.Varies(variants, axis)
 			if isShared && axis != "topology" {
 				assert.Contains(t, heading, phrase.Setting(axis, first.Params[axis]))
 			}
@@ -99,17 +99,17 @@ func TestStallNamesItsAppendSize(t *testing.T) {
 func TestResultFitsTheExperiment(t *testing.T) {
 	inMemory := studytest.LoadExperiment(t, "storage")
 	require.NoError(t, inMemory.Set("storage", "memory"))
-	for e, want := range map[*experiment.Experiment][]analysis.ResultKind{
-		studytest.LoadExperiment(t, "value-size"): {analysis.LoadSweep},
+	for e, want := range map[*experiment.Experiment][]judge.Kind{
+		studytest.LoadExperiment(t, "value-size"): {judge.LoadSweep},
 		// Being slower is no reason to turn off TLS.
-		studytest.LoadExperiment(t, "tls"): slices.Repeat([]analysis.ResultKind{analysis.TradeOff}, 4),
+		studytest.LoadExperiment(t, "tls"): slices.Repeat([]judge.Kind{judge.TradeOff}, 4),
 		// Nor is it a reason to tolerate fewer failures.
-		studytest.LoadExperiment(t, "cluster-size"): {analysis.TradeOff, analysis.TradeOff},
+		studytest.LoadExperiment(t, "cluster-size"): {judge.TradeOff, judge.TradeOff},
 		// There is nothing to choose from.
-		inMemory: {analysis.SingleVariant, analysis.SingleVariant, analysis.SingleVariant},
+		inMemory: {judge.SingleVariant, judge.SingleVariant, judge.SingleVariant},
 	} {
-		var kinds []analysis.ResultKind
-		for _, result := range all.Summarize(studytest.Simulate(t, e, 3)).Results {
+		var kinds []judge.Kind
+		for _, result := range runtest.Decide(studytest.Simulate(t, e, 3)).Results {
 			kinds = append(kinds, result.Kind)
 		}
 		assert.Equal(t, want, kinds, e.Name)
@@ -132,11 +132,11 @@ func TestBuildsAreComparedWithEachOther(t *testing.T) {
 				trial.Response = runtest.Overall(results.Latency{P99Ns: int64(1e9 / trial.OpsPerS)})
 			}
 		}
-		for _, result := range all.Summarize(run).Results {
-			assert.Equal(t, analysis.KeepBaseline, result.Kind, "%s: %v", name, result.Conditions)
-			require.Len(t, result.Comparisons, 1)
-			assert.Equal(t, "server-bin=new", result.Comparisons[0].Name)
-			assert.InDelta(t, 0.8, result.Comparisons[0].Ratio.Center, 1e-9)
+		for _, result := range runtest.Decide(run).Results {
+			assert.Equal(t, judge.KeepBaseline, result.Kind, "%s: %v", name, result.Conditions)
+			require.Len(t, result.Comparisons(), 1)
+			assert.Equal(t, "server-bin=new", result.Comparisons()[0].Name)
+			assert.InDelta(t, 0.8, result.Comparisons()[0].Ratio.Center, 1e-9)
 		}
 	}
 }
@@ -162,7 +162,6 @@ func TestFirstVariantIsRecommendedOnlyIfItWins(t *testing.T) {
 		})
 		for i := range run.Variants {
 			run.Variants[i].Baseline = false
-			run.Variants[i].BaselineID = ""
 		}
 		assert.Contains(t, studytest.Wording(t, run), want)
 	}

@@ -3,14 +3,36 @@
 // differs.
 package compare
 
-import "raftlab/bench/internal/analysis"
+import (
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/judge"
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/results"
+)
 
 // Study compares the variants of an experiment with their baselines.
 type Study struct{}
 
-// Summarize implements [study.Study].
-func (Study) Summarize(a *analysis.Analyzer) analysis.Summary {
+// Analyze implements [study.Study]. If there are too many loads to state one by one, it also combines them.
+func (Study) Analyze(run *results.Run) (analysis.Summary, judge.Answer) {
+	a := analysis.New(run)
+	answer := judge.Decide(a)
+	if len(answer.Results) > report.MaxDetailedResults {
+		if overall := judge.Combine(run, answer.Results); overall != nil && overall.Loads > 0 {
+			answer.Overall = overall
+		}
+	}
 	summary := a.Summarize()
-	summary.Kind = classify(a.Run, summary.Results)
-	return summary
+	summary.Curves = a.Curves()
+	summary.Profiles = analysis.SummarizeProfiles(run, &summary, answer.Subjects)
+	return summary, answer
+}
+
+// AnalyzeGroups is like [Study.Analyze] for a study that has no use for curves or an overall result.
+func AnalyzeGroups(run *results.Run) (analysis.Summary, judge.Answer) {
+	a := analysis.New(run)
+	answer := judge.Decide(a)
+	summary := a.Summarize()
+	summary.Profiles = analysis.SummarizeProfiles(run, &summary, answer.Subjects)
+	return summary, answer
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/report"
-	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/testsupport/runtest"
+	"raftlab/bench/internal/testsupport/studytest"
 )
 
 // The verdict on the throughput alone would hide a tail that is twice as long.
@@ -18,7 +18,7 @@ func TestCSVHasTheAdvice(t *testing.T) {
 		run := runtest.Comparison(runtest.Throughputs{"a=x": runtest.Quiet, "a=y": runtest.Scaled(speed, runtest.Quiet)})
 		runtest.WithTails(run, runtest.Quiet, runtest.Scaled(2, runtest.Quiet))
 		var table strings.Builder
-		require.NoError(t, report.WriteCSV(&table, []*report.Report{all.NewReport("", run)}))
+		require.NoError(t, report.WriteCSV(&table, []*report.Report{studytest.Report(run)}))
 		assert.Regexp(t, want, table.String())
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
@@ -13,7 +14,7 @@ import (
 )
 
 // downtimeHeadline states the downtime of each variant of a result, and the fault if they share it.
-func downtimeHeadline(r *report.Report, result *analysis.Result) string {
+func downtimeHeadline(r *report.Report, result *judge.Result) string {
 	describe := func(v *analysis.VariantSummary, fallbackName string) string {
 		downtime := r.FormatDowntime(&v.Variant, func(metric string) stats.Estimate { return v.Metrics[metric] })
 		return phrase.Join(" with ", downtime, cmp.Or(phrase.WithElectionTimeout(v.Name, &v.Variant), fallbackName))
@@ -22,7 +23,7 @@ func downtimeHeadline(r *report.Report, result *analysis.Result) string {
 	clauses := []string{describe(baseline, "") + formatLeaderless(baseline)}
 	fault := formatFirstEvent(baseline.Variant.Config["events"])
 	subject := "Downtime after " + fault
-	for _, c := range result.Comparisons {
+	for _, c := range result.Comparisons() {
 		if c.Problem != nil {
 			continue
 		}

@@ -8,6 +8,7 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
@@ -17,28 +18,28 @@ import (
 // failures returns one line for each variant that failed or had too many errors, with the reason.
 func failures(r *report.Report) []string {
 	var lines []string
-	for _, result := range r.Summary.Results {
+	for _, result := range r.Answer.Results {
 		conditions := ""
-		if len(r.Summary.Results) > 1 {
+		if len(r.Answer.Results) > 1 {
 			conditions = phrase.Settings(result.Conditions, r.Run.Experiment.Axes)
 		}
 
-		for _, id := range result.Variants {
+		for _, id := range result.Variants() {
 			v := r.Variant(id)
 			unnamed := "The baseline"
-			if len(result.Variants) == 1 {
+			if len(result.Variants()) == 1 {
 				unnamed = "The benchmark"
 			}
 			name := cmp.Or(phrase.Join(" ", conditions, v.Name), unnamed)
-			i := slices.Index(analysis.VariantsOf(result.Advice.Failed), id)
+			row := result.Row(id)
 			switch {
 			case v.Limit.IsAboutFollower(): // only the error has the evidence
 				lines = append(lines, name+" "+phrase.Limit(v.Limit, 1)+": "+v.Error)
 			case v.Limit != nil: // a result, which the conclusion and the table state
 			case v.Failed:
 				lines = append(lines, phrase.Join(": ", name+" failed", v.Error))
-			case i >= 0 && result.Kind != analysis.NoData: // whose conclusion says why
-				reason := phrase.Problem(&analysis.Comparison{Metric: result.Metric, Problem: result.Advice.Failed[i].Problem})
+			case row.Advice == judge.Failed && result.Kind != judge.NoData: // whose conclusion says why
+				reason := phrase.Problem(&analysis.Comparison{Metric: result.Metric, Problem: row.Problem})
 				lines = append(lines, name+" is excluded: "+reason)
 			}
 		}
@@ -48,10 +49,10 @@ func failures(r *report.Report) []string {
 
 // concludeLimits names the variants of a result that stall or reject the values, in one sentence. It
 // returns "" if there are none.
-func concludeLimits(r *report.Report, result *analysis.Result) string {
+func concludeLimits(r *report.Report, result *judge.Result) string {
 	var limits []results.Limit
 	names := map[results.Limit][]string{}
-	for _, id := range result.Variants {
+	for _, id := range result.Variants() {
 		v := r.Variant(id)
 		if v.Limit == nil {
 			continue
@@ -78,12 +79,12 @@ func concludeLimits(r *report.Report, result *analysis.Result) string {
 
 // nameAtLimit names a variant that has a limit. A name omits what the variant shares with its baseline,
 // so this adds an append-size that causes a stall, if the result also has other values of it.
-func nameAtLimit(r *report.Report, result *analysis.Result, v *analysis.VariantSummary) string {
+func nameAtLimit(r *report.Report, result *judge.Result, v *analysis.VariantSummary) string {
 	const axis = "append-size"
 	value := v.Variant.Params[axis]
 	cause := phrase.Setting(axis, value)
 	differs := func(id string) bool { return r.Variant(id).Variant.Params[axis] != value }
-	isCause := v.Limit.AppendSize > 0 && value != "" && slices.ContainsFunc(result.Variants, differs)
+	isCause := v.Limit.AppendSize > 0 && value != "" && slices.ContainsFunc(result.Variants(), differs)
 	if isCause && !slices.Contains(strings.Fields(v.Name), cause) {
 		return phrase.Join(" ", v.Name, cause)
 	}

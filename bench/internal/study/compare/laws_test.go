@@ -3,7 +3,6 @@ package compare_test
 import (
 	"encoding/json"
 	"fmt"
-	"html"
 	"maps"
 	"math"
 	"math/rand/v2"
@@ -15,15 +14,15 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
-	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/testsupport/runtest"
+	"raftlab/bench/internal/testsupport/studytest"
 )
 
 // The tests in this file check laws of the advice on synthetic trials. Package labsim has those of
-// the measurements.
+// the measurements, and package overview the law that all formats agree.
 
 // drawSpeeds returns the throughputs of two to six values of a setting, on a machine that drifts.
 // Each value has its own noise, of at most maxNoise on the log scale.
@@ -64,79 +63,6 @@ func readAdvice(conclusion string) (good, avoid []string) {
 	return number.FindAllString(match[1], -1), number.FindAllString(match[2], -1)
 }
 
-// The terminal, the page and JSON give the same advice, and the table of changes does not
-// contradict it.
-func TestTextAndJSONAgree(t *testing.T) {
-	firstWords := map[analysis.ResultKind]string{
-		analysis.UseGood:      "Use ",
-		analysis.KeepBaseline: "Keep ",
-		analysis.AvoidLosers:  "Avoid ",
-		analysis.Inconclusive: "Inconclusive",
-		analysis.TradeOff:     "Trade-off",
-		analysis.NoData:       "Nothing",
-	}
-	rapid.Check(t, func(t *rapid.T) {
-		run := drawConditions(t)(drawSpeeds(t, 0.2))
-		if rapid.Bool().Draw(t, "has tails") {
-			tail := rapid.SampledFrom([][]float64{runtest.Quiet, runtest.Noisy, runtest.Scaled(2, runtest.Quiet)})
-			runtest.WithTails(run, rapid.SliceOfN(tail, len(run.Variants), len(run.Variants)).Draw(t, "tails")...)
-		}
-		for _, v := range run.Variants {
-			switch rapid.IntRange(0, 15).Draw(t, "mishap") {
-			case 14:
-				runtest.FailVariant(run, v.ID, "broken")
-			case 15:
-				run.Trials = slices.DeleteFunc(run.Trials, func(t results.Trial) bool { return t.Variant == v.ID })
-			}
-		}
-		r := all.NewReport("", run)
-		var encoded, page strings.Builder
-		require.NoError(t, report.WriteJSON(&encoded, []*report.Report{r}))
-		require.NoError(t, report.Page(r).WriteHTML(&page))
-		var decoded struct {
-			Conclusion string
-			Results    []analysis.Result
-		}
-		require.NoError(t, json.Unmarshal([]byte(encoded.String()), &decoded))
-		result := decoded.Results[0]
-		advice := result.Advice
-
-		require.Contains(t, strings.Join(strings.Fields(report.Digest(r).Text()), " "), decoded.Conclusion)
-		require.Contains(t, html.UnescapeString(page.String()), decoded.Conclusion)
-		require.Regexp(t, "^"+firstWords[result.Kind], decoded.Conclusion)
-		valuesOf := func(judgments []analysis.Judgment) (values []string) {
-			for _, j := range judgments {
-				values = append(values, run.Variant(j.Variant).Params["conns"])
-			}
-			return values
-		}
-		good, avoid := readAdvice(decoded.Conclusion)
-		require.Equal(t, valuesOf(advice.Good), good, decoded.Conclusion)
-		require.ElementsMatch(t, valuesOf(advice.Avoid), avoid, decoded.Conclusion)
-		require.Equal(t, len(good) > 0, advice.IsGood(result.Best))
-		require.Equal(t, len(good) > 0, result.Best != "")
-		require.Equal(t, len(good), strings.Count(page.String(), `<tr class="best">`))
-		if result.Kind != analysis.NoData {
-			judged := slices.Concat(advice.Good, advice.Avoid, advice.Undecided, advice.Failed)
-			require.ElementsMatch(t, result.Variants, analysis.VariantsOf(judged))
-		}
-
-		for _, j := range advice.UndecidedFor(analysis.ReasonTradeOff) {
-			require.Greater(t, j.Gain.Speedup(), 1.0)
-			require.Less(t, j.Loss.Speedup(), 1.0)
-		}
-		for _, c := range result.Comparisons {
-			if loser := c.Variant; c.Matters() {
-				if c.Speedup() > 1 {
-					loser = c.Baseline
-				}
-				// A shorter tail can make up for it.
-				require.True(t, advice.Avoids(loser) || len(c.Secondary()) > 0, "%+v: %s", c, decoded.Conclusion)
-			}
-		}
-	})
-}
-
 // A clear winner is 1.5 times as fast as any other variant, with at most 3% of noise. A copy of it
 // leaves all losers named. It leaves the winner recommended too if the two can be shown to be
 // equivalent, which takes less noise.
@@ -146,14 +72,14 @@ func TestCopyOfWinnerWithdrawsNoAdvice(t *testing.T) {
 		newRun := drawConditions(t)
 		winner := rapid.SampledFrom(slices.Sorted(maps.Keys(speeds))).Draw(t, "winner")
 		speeds[winner] = runtest.Scaled(1.5, runtest.Noisy)
-		goodBefore, avoidBefore := readAdvice(all.NewReport("", newRun(speeds)).Conclusions()[0].Text)
+		goodBefore, avoidBefore := readAdvice(studytest.Report(newRun(speeds)).Conclusions()[0].Text)
 		require.Equal(t, []string{strings.TrimPrefix(winner, "conns=")}, goodBefore)
 
 		scatter := rapid.SampledFrom([]float64{0, 0.01, 0.15}).Draw(t, "scatter of the copy")
 		for i, speed := range speeds[winner] {
 			speeds["conns=9"] = append(speeds["conns=9"], speed*math.Exp(scatter*float64(1-i%2*2)))
 		}
-		conclusion := all.NewReport("", newRun(speeds)).Conclusions()[0].Text
+		conclusion := studytest.Report(newRun(speeds)).Conclusions()[0].Text
 		good, avoid := readAdvice(conclusion)
 		require.Equal(t, avoidBefore, avoid, conclusion)
 		if scatter <= 0.01 {
@@ -166,7 +92,7 @@ func TestCopyOfWinnerWithdrawsNoAdvice(t *testing.T) {
 func TestTableHasTheBoundOfTheAdvice(t *testing.T) {
 	run := runtest.Comparison(runtest.Throughputs{"codec=a": runtest.Quiet, "codec=b": runtest.Scaled(2, runtest.Quiet)})
 	runtest.EditTrials(run, "v01", func(t *results.Trial) { t.Warnings.Add(results.WarnFollowerBehind.New()) })
-	r := all.NewReport("", run)
+	r := studytest.Report(run)
 	text := strings.Join(strings.Fields(report.Digest(r).Text()), " ")
 	require.Regexp(t, `Use codec=b; avoid codec=a\. .*\(2.0x or better\)\. .* codec=b 2k \S+ 2.0x or better`, text)
 
@@ -177,7 +103,7 @@ func TestTableHasTheBoundOfTheAdvice(t *testing.T) {
 	require.NoError(t, report.WriteCSV(&table, []*report.Report{r}))
 	require.Contains(t, table.String(), ",100,or better,better,")
 	require.NoError(t, report.WriteJSON(&encoded, []*report.Report{r}))
-	var decoded struct{ Results []analysis.Result }
+	var decoded struct{ Results []judge.Result }
 	require.NoError(t, json.Unmarshal([]byte(encoded.String()), &decoded))
-	require.False(t, decoded.Results[0].Advice.Avoid[0].Evidence.Ratio.HasInterval())
+	require.False(t, decoded.Results[0].Pair.Ratio.HasInterval())
 }

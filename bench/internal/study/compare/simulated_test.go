@@ -10,7 +10,6 @@ import (
 
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/testsupport/runtest"
 	"raftlab/bench/internal/testsupport/studytest"
 )
@@ -51,7 +50,7 @@ func TestSimulatedVerdicts(t *testing.T) {
 			want:    "Use a=2, 3 or 4; avoid 1",
 		},
 	} {
-		r := all.NewReport("", simulated(tt.opsPerS))
+		r := studytest.Report(simulated(tt.opsPerS))
 		conclusion := r.Conclusions()[0].Text
 		assert.Regexp(t, "^"+tt.want, conclusion)
 		assert.NotContains(t, conclusion, "CPU")
@@ -76,7 +75,7 @@ func TestMeasurementIsShownBesideItsSimulation(t *testing.T) {
 	opsPerS := map[string]float64{"v01": 200, "v02": 100, "v03": 400, "v04": 400, "v05": 200, "v06": 400}
 	run := runtest.EditTrials(studytest.Simulate(t, e, 1), "", func(t *results.Trial) { t.OpsPerS = opsPerS[t.Variant] })
 
-	text := strings.Join(strings.Fields(report.Digest(all.NewReport("", run)).Text()), " ")
+	text := strings.Join(strings.Fields(report.Digest(studytest.Report(run)).Text()), " ")
 	assert.Contains(t, text, "topology=multi-process, in real time: => Keep batching=greedy")
 	assert.Contains(t, text, "topology=simulated: => Use batching=greedy or batching=none")
 	assert.Contains(t, text, "cores=2 for a simulated node")
@@ -90,13 +89,13 @@ func TestMeasurementIsShownBesideEachNumberOfCores(t *testing.T) {
 	require.NoError(t, e.Set("link-delay", "1ms"))
 	require.NoError(t, e.SetVary("topology", []string{"multi-process", "simulated"}))
 	require.NoError(t, e.SetVary("cores", []string{"0", "2"}))
-	text := report.Digest(all.NewReport("", studytest.Simulate(t, e, 1))).Text()
+	text := report.Digest(studytest.Report(studytest.Simulate(t, e, 1))).Text()
 	assert.Regexp(t, `gap\n.*cores=0 .*\n.*cores=2 `, text)
 }
 
 func TestPageOfBatching(t *testing.T) {
 	run := studytest.Simulate(t, studytest.LoadExperiment(t, "batching"), 1)
-	r := all.NewReport("", runtest.EditTrials(run, "", func(trial *results.Trial) {
+	r := studytest.Report(runtest.EditTrials(run, "", func(trial *results.Trial) {
 		entries := uint64(len(run.Variant(trial.Variant).Params["append-count"]))
 		trial.Counters = map[string]uint64{results.CounterAppends: 1, results.CounterAppendEntries: entries}
 	}))

@@ -3,23 +3,23 @@ package compare
 import (
 	"slices"
 
-	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 )
 
 // leadingStats chooses the large numbers of a comparison's page.
 func leadingStats(r *report.Report) doc.Stats {
-	all := slices.DeleteFunc(slices.Clone(r.Summary.Results), func(result analysis.Result) bool {
+	all := slices.DeleteFunc(slices.Clone(r.Answer.Results), func(result judge.Result) bool {
 		return result.Baseline == "" || isTooShort(&result)
 	})
-	isAlone := func(result analysis.Result) bool { return len(result.Comparisons) == 0 }
+	isAlone := func(result judge.Result) bool { return len(result.Comparisons()) == 0 }
 	if compared := slices.DeleteFunc(slices.Clone(all), isAlone); len(compared) > 0 {
 		all = compared
 	}
-	if len(all) > analysis.MaxDetailedResults { // a selection of the changes could hide a loss
+	if len(all) > report.MaxDetailedResults { // a selection of the changes could hide a loss
 		// A curve without a declared baseline starts at an extreme, which does not represent the run.
-		hasBaseline := func(result analysis.Result) bool { return r.Variant(result.Baseline).Variant.Baseline }
+		hasBaseline := func(result judge.Result) bool { return r.Variant(result.Baseline).Variant.Baseline }
 		first := all[max(0, slices.IndexFunc(all, hasBaseline))]
 		return report.VariantStats(r, r.Variant(first.Baseline), first.Metric)
 	}
@@ -38,17 +38,19 @@ func leadingStats(r *report.Report) doc.Stats {
 // resultStats returns at most limit large numbers: the good values of a curve, or else the values of
 // the baseline and the largest changes. Only one variant gets absolute values, because two of them
 // would suggest a difference whether or not it is significant.
-func resultStats(r *report.Report, result *analysis.Result, limit int) doc.Stats {
-	if curve := r.CurveOf(result); curve != nil && len(result.Advice.Good) > 0 {
+func resultStats(r *report.Report, result *judge.Result, limit int) doc.Stats {
+	if curve := r.CurveOf(result); curve != nil && len(result.With(judge.Use)) > 0 {
 		list := report.VariantStats(r, r.Variant(result.Best), curve.Metrics[0])
 		list = slices.Insert(list, 0, report.GoodValuesStat(r, curve))
 		return list[:min(len(list), limit)]
 	}
 
-	var changes doc.Stats
-	if analysis.LoadAxis(r.Run) == "" { // another load is not an alternative
-		changes = report.ChangeStats(r, result)
+	if r.Run.Design.SweepAxis() != "" { // another load is not an alternative
+		values := report.VariantStats(r, r.Variant(result.Best), result.Metric)
+		return values[:min(len(values), limit)]
 	}
+
+	changes := report.ChangeStats(r, result)
 	changes = changes[:min(len(changes), limit-1)]
 	values := report.VariantStats(r, r.Variant(result.Baseline), result.Metric)
 	values = values[:min(len(values), limit-len(changes))]

@@ -9,6 +9,7 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
@@ -19,7 +20,7 @@ import (
 // storesTable has a row for each configuration of a store, starting with the baseline, and a column
 // for each load. A cell holds the primary metric and its ratio to the baseline.
 func storesTable(r *report.Report) doc.Table {
-	all := r.Summary.Results
+	all := r.Answer.Results
 	metric := results.MetricByKey(all[0].Metric)
 	t := doc.Table{
 		Columns: doc.TextColumns(metric.Name),
@@ -32,7 +33,7 @@ func storesTable(r *report.Report) doc.Table {
 	for i, result := range all {
 		t.Columns = append(t.Columns, loadColumn(r, &result))
 		compared := slices.DeleteFunc(r.VaryingAxes(), func(axis string) bool { return result.Conditions[axis] != "" })
-		ids := slices.Clone(result.Variants)
+		ids := result.Variants()
 		if j := slices.Index(ids, result.Baseline); j > 0 {
 			ids = slices.Insert(slices.Delete(ids, j, j+1), 0, result.Baseline)
 		}
@@ -47,7 +48,7 @@ func storesTable(r *report.Report) doc.Table {
 			if len(v.Name) > len(row[0]) { // a name has only what sets a variant apart under its own load
 				row[0] = v.Name
 			}
-			row[1+i] = formatStoreCell(report.MetricCell(v, metric.Key).Text, v, id == result.Baseline)
+			row[1+i] = formatStoreCell(report.MetricCell(v, metric.Key).Text, v, result.Row(id).Comparison)
 		}
 	}
 	if len(all) == 1 { // there is no load to name
@@ -58,9 +59,9 @@ func storesTable(r *report.Report) doc.Table {
 
 // loadColumn returns the column of a result. Its heading also has the defaults of the settings that
 // only other loads set, so that each setting is on the same line of all headings.
-func loadColumn(r *report.Report, result *analysis.Result) doc.Column {
+func loadColumn(r *report.Report, result *judge.Result) doc.Column {
 	settings := map[string]string{}
-	maps.Copy(settings, r.Variant(cmp.Or(result.Baseline, result.Variants[0])).Variant.Config)
+	maps.Copy(settings, r.Variant(cmp.Or(result.Baseline, result.Variants()[0])).Variant.Config)
 	maps.Copy(settings, result.Conditions)
 	axes := r.ConditionAxes()
 	column := doc.Column{Heading: phrase.Settings(settings, axes), Numeric: true}
@@ -70,22 +71,23 @@ func loadColumn(r *report.Report, result *analysis.Result) doc.Column {
 	return column
 }
 
-func formatStoreCell(value string, v *analysis.VariantSummary, isBaseline bool) string {
+// formatStoreCell formats a value with its comparison, which is nil for the baseline.
+func formatStoreCell(value string, v *analysis.VariantSummary, c *analysis.Comparison) string {
 	switch {
 	case v.Failed:
 		return "failed"
-	case isBaseline || value == "":
+	case c == nil || value == "":
 		return cmp.Or(value, doc.Missing)
-	case v.Verdict == stats.Equivalent:
+	case c.Verdict == stats.Equivalent:
 		return value + " (~)"
-	case v.Verdict == stats.Inconclusive || v.Ratio.N == 0:
+	case c.Verdict == stats.Inconclusive || c.Ratio.N == 0:
 		return value + " (?)"
 	}
-	return fmt.Sprintf("%s (%.2fx)", value, v.Ratio.Center)
+	return fmt.Sprintf("%s (%.2fx)", value, c.Ratio.Center)
 }
 
 // storesHeadline compares the baseline's store with the fastest variant of each other store.
-func storesHeadline(r *report.Report, result *analysis.Result) string {
+func storesHeadline(r *report.Report, result *judge.Result) string {
 	storeOf := func(id string) string { return r.Variant(id).Variant.Params["target"] }
 	baseline := r.Variant(result.Baseline)
 

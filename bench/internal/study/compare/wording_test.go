@@ -74,6 +74,7 @@ func TestWording(t *testing.T) {
 		"inconclusive: behind, but undecided":      pair(runtest.Quiet, runtest.MayLose),
 		"inconclusive: ahead, but undecided":       pair(runtest.Quiet, mayGainALittle),
 		"inconclusive: too few repetitions":        pair(runtest.Quiet[:3], twice[:3]),
+		"inconclusive: one repetition":             pair(runtest.Quiet[:1], runtest.Scaled(1.67, runtest.Quiet)[:1]),
 		"inconclusive: a variant was not measured": pair(runtest.Quiet, nil),
 		"keep, despite a lower bound": runtest.TwoBuilds(
 			runtest.Downtime(time.Second, false), runtest.Downtime(time.Minute, true)),

@@ -4,17 +4,13 @@
 package explain
 
 import (
-	"slices"
-
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/lab"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/compare"
 )
-
-// Kind is the kind of the summary.
-const Kind analysis.ExperimentKind = "explanation"
 
 // Question is the question of every such run.
 const Question = "What would help this load?"
@@ -31,14 +27,7 @@ func newRepetitions(runner *study.Runner) *study.Repetitions {
 	return r
 }
 
-// Summarize implements [study.Study].
-func (Study) Summarize(a *analysis.Analyzer) analysis.Summary {
-	summary := a.Summarize()
-	summary.Kind = Kind
-	summary.Screening = a.Run.Experiment.Explanation
-	summary.Curves = nil // they would lack the points that the screening has dropped
-	summary.Warnings = slices.DeleteFunc(summary.Warnings, func(w results.Warning) bool {
-		return w.Kind == results.WarnClientLimit && slices.Contains(summary.Screening.Tried, "clients")
-	})
-	return summary
+// Analyze implements [study.Study]. It has no curves, which would lack the points that the screening has dropped.
+func (Study) Analyze(run *results.Run) (analysis.Summary, judge.Answer) {
+	return compare.AnalyzeGroups(run)
 }

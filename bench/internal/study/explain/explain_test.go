@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/lab"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
@@ -218,21 +219,21 @@ func TestDefaultIsPreferredToItsTwins(t *testing.T) {
 		unreached: "proposals_batched proposals_delayed",
 		gains:     map[string]float64{"batching=none": 2, "batching=greedy": 2, "batching=adaptive": 2},
 	}.explain(t)
-	require.NotEmpty(t, r.Summary.Results[0].Unexercised)
+	require.NotEmpty(t, r.Answer.Results[0].Unexercised)
 	assert.Regexp(t, "^Use batching=greedy,", r.Conclusions()[0].Text)
 	assert.NotContains(t, strings.Join(r.Findings.Tables[0].Notes, " "), "No advice", "the twins have their rows")
 }
 
 func TestSummaryHasTheScreening(t *testing.T) {
 	r, _ := system{gains: map[string]float64{"cores=4": 2}}.explain(t)
-	require.NotNil(t, r.Summary.Screening)
-	assert.Contains(t, r.Summary.Screening.Tried, "batching")
-	assert.True(t, r.Summary.Screening.IsCPUBound)
+	require.NotNil(t, r.Run.Experiment.Explanation)
+	assert.Contains(t, r.Run.Experiment.Explanation.Tried, "batching")
+	assert.True(t, r.Run.Experiment.Explanation.IsCPUBound)
 }
 
 func TestStalledLoadGetsRemedyWithoutRanking(t *testing.T) {
 	r, _ := system{settings: "chunking: none", cures: "chunking=reactive chunking=fragment"}.explain(t)
-	require.Empty(t, r.Summary.Results[0].Advice.Good)
+	require.Empty(t, r.Answer.Results[0].With(judge.Use))
 	assert.Regexp(t, "^Try chunking=fragment, which handled the load in these trials", r.Conclusions()[0].Text)
 	assert.Contains(t, r.Findings.Next.Line, "--chunking fragment")
 }

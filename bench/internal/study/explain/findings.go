@@ -9,6 +9,7 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
@@ -32,34 +33,38 @@ var kinds = []struct {
 
 // Findings implements [study.Study].
 func (Study) Findings(r *report.Report) report.Findings {
-	result := &r.Summary.Results[0]
-	f := compare.Study{}.Findings(r)
-	f.Stats = nil
-	f.Chart = nil
-	hasFailed := !r.Variant(result.Baseline).Variant.Baseline
-	if remedy := result.Remedy(); remedy != "" {
-		f.Next = doc.Command{Purpose: "Go on from there", Line: commandWith(r, &r.Variant(remedy).Variant)}
-		f.Repetitions = 0
-		f.Drawn = remedy
-		if hasFailed && !result.Advice.IsGood(remedy) { // the usual words would only rank the changes
-			f.Results[0] = fmt.Sprintf("Try %s, which handled the load in these trials. %s",
-				r.Variant(remedy).Name, f.Results[0])
-		}
-	}
+	result := &r.Answer.Results[0]
 	// If the load fails as it is, the usual words name the variants that can handle it.
-	if hasFailed || result.Confidence == 0 {
-		return f
+	ranksChanges := result.Baseline == r.Run.Design.Groups[0].Baseline && result.Confidence > 0
+	f := compare.NewFindings(r, func(*judge.Result) string {
+		if ranksChanges {
+			return phrase.Join(" ", describeBaseline(r, result), conclude(r, result))
+		}
+		return phrase.Join(" ", suggestTrying(r, result), compare.Qualify(r, result, compare.Conclude(r, result)))
+	})
+	if result.Remedy != "" {
+		f.Next = doc.Command{Purpose: "Go on from there", Line: commandWith(r, r.Run.Variant(result.Remedy))}
+	} else {
+		f.Repetitions = compare.SuggestRepetitions(r)
 	}
-
-	f.Results[0] = phrase.Join(" ", describeBaseline(r, result), conclude(r, result))
-	t := table(r, result)
-	f.Tables = []doc.Table{t}
-	f.Lead = doc.InFull(t)
+	if ranksChanges {
+		t := table(r, result)
+		f.Tables = []doc.Table{t}
+		f.Lead = doc.InFull(t)
+	}
 	return f
 }
 
+// suggestTrying names a remedy for a failing load, unless the advice does.
+func suggestTrying(r *report.Report, result *judge.Result) string {
+	if result.Remedy == "" || result.Recommends(result.Remedy) {
+		return ""
+	}
+	return fmt.Sprintf("Try %s, which handled the load in these trials.", r.Variant(result.Remedy).Name)
+}
+
 // describeBaseline says what the table cannot.
-func describeBaseline(r *report.Report, result *analysis.Result) string {
+func describeBaseline(r *report.Report, result *judge.Result) string {
 	var text string
 	if baseline := r.Variant(result.Baseline); baseline.Overloaded {
 		text = "The cluster is overloaded at " + phrase.Setting("rate", baseline.Variant.Setting("rate")) + "."
@@ -70,36 +75,29 @@ func describeBaseline(r *report.Report, result *analysis.Result) string {
 	return text
 }
 
-// conclude names the setting to change or, if there is none, what else helps.
-func conclude(r *report.Report, result *analysis.Result) string {
-	for _, c := range comparisonsOf(r, result, setting.RoleTuning) {
-		switch {
-		case c.Variant != result.Remedy():
-		case result.Advice.IsGood(c.Variant):
-			return fmt.Sprintf("Use %s, which %s.", c.Name, phrase.Change(c.ClearGain()))
-		default:
-			return fmt.Sprintf("Try %s, which %s. Another of the settings below may be better still.",
-				c.Name, phrase.Change(c.ClearGain()))
-		}
+// conclude words the deciding pair: the setting to change or, if there is none, what else helps.
+func conclude(r *report.Report, result *judge.Result) string {
+	const noSetting = "No setting was shown to help"
+	switch pair := result.Pair; {
+	case result.Remedy != "" && result.Recommends(result.Remedy):
+		return fmt.Sprintf("Use %s, which %s.", pair.Name, phrase.Change(pair))
+	case result.Remedy != "":
+		return fmt.Sprintf("Try %s, which %s. Another of the settings below may be better still.",
+			pair.Name, phrase.Change(pair))
+	case result.MainTradeOff() != nil:
+		return r.StateTradeOff(result)
+	case pair != nil && pair.ClearGain() != nil && r.Run.Variant(pair.Variant).ChangesHardware():
+		return fmt.Sprintf("%s, but hardware with %s %s.", noSetting, pair.Name, phrase.Change(pair))
 	}
-	if text := r.StateTradeOff(result); text != "" {
-		return text
-	}
-	text := "No setting was shown to help"
-	for _, c := range comparisonsOf(r, result, setting.RoleHardware) {
-		if gain := c.ClearGain(); gain != nil {
-			return fmt.Sprintf("%s, but hardware with %s %s.", text, c.Name, phrase.Change(gain))
-		}
-	}
-	return text + "."
+	return noSetting + "."
 }
 
 // comparisonsOf returns the comparisons of the changes with one role, from the best to the worst.
-func comparisonsOf(r *report.Report, result *analysis.Result, role setting.Role) []analysis.Comparison {
+func comparisonsOf(r *report.Report, result *judge.Result, role setting.Role) []analysis.Comparison {
 	var all []analysis.Comparison
 	for _, c := range result.WithoutFailures() {
 		if r.Variant(c.Variant).Variant.Change.Role == role {
-			all = append(all, *cmp.Or(c.BestCase, &c))
+			all = append(all, *c.OrBestCase())
 		}
 	}
 	slices.SortStableFunc(all, func(a, b analysis.Comparison) int { return cmp.Compare(b.Speedup(), a.Speedup()) })
@@ -107,7 +105,7 @@ func comparisonsOf(r *report.Report, result *analysis.Result, role setting.Role)
 }
 
 // table has a row for each change that helps or still may. Its notes name the other settings that were tried.
-func table(r *report.Report, result *analysis.Result) doc.Table {
+func table(r *report.Report, result *judge.Result) doc.Table {
 	metric := results.MetricByKey(result.Metric)
 	value := func(id string) string { return report.MetricCell(r.Variant(id), metric.Key).PlainText() }
 	t := doc.Table{Columns: slices.Concat(

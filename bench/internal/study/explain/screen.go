@@ -101,7 +101,7 @@ func (s *screening) measureBaseline(ctx context.Context) error {
 		return fmt.Errorf("nothing was measured: %s", t.Problem)
 	}
 	if t.Overloaded && e.Metric == results.MetricAuto { // its latency only grows with the window
-		e.Metric = results.MetricThroughput
+		e.SetMetric(results.MetricThroughput)
 	}
 	s.baseline = t
 	return nil

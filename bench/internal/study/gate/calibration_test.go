@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 	"raftlab/bench/internal/study/gate"
@@ -68,18 +68,18 @@ func TestFalsePositiveRate(t *testing.T) {
 				byID["v03"] = append(byID["v03"], a*d/c)
 			}
 			run := runtest.New([]results.Variant{
-				runtest.Variant("v01", "server-bin=a", ""),
-				runtest.Variant("v02", "server-bin=b", "v01"),
-				runtest.WithRole(results.RoleAA, runtest.Variant("v03", "server-bin=a/arm=aa", "v01")),
+				runtest.Baseline("v01", "server-bin=a"),
+				runtest.Variant("v02", "server-bin=b"),
+				runtest.WithRole(results.RoleAA, runtest.Variant("v03", "server-bin=a")),
 			}, byID)
-			v := analysis.Summarize(run).Variants[1]
+			v := runtest.FirstResult(run).Row("v02").Comparison
 			if v.Ratio.Lo > 1 || v.Ratio.Hi < 1 {
 				excluded++
 			}
 			if v.Verdict == stats.Better || v.Verdict == stats.Worse {
 				verdicts++
 			}
-			if evaluate(run, 0.001).Status == analysis.GateRegression {
+			if evaluate(run, 0.001).Status == judge.GateRegression {
 				regressions++
 			}
 		}
@@ -100,12 +100,12 @@ func TestGateErrorRates(t *testing.T) {
 	for _, tt := range []struct {
 		speed       float64 // of the new build
 		slowStarts  float64 // the fraction of its starts at half speed
-		want, wrong analysis.GateStatus
+		want, wrong judge.GateStatus
 		minPercent  int // of the runs that must end with want
 	}{
-		{speed: 1, want: analysis.GatePassed, wrong: analysis.GateRegression, minPercent: 85},
-		{speed: 0.97, want: analysis.GateRegression, wrong: analysis.GatePassed, minPercent: 95},
-		{speed: 1, slowStarts: 0.1, want: analysis.GateRegression, wrong: analysis.GatePassed, minPercent: 50},
+		{speed: 1, want: judge.GatePassed, wrong: judge.GateRegression, minPercent: 85},
+		{speed: 0.97, want: judge.GateRegression, wrong: judge.GatePassed, minPercent: 95},
+		{speed: 1, slowStarts: 0.1, want: judge.GateRegression, wrong: judge.GatePassed, minPercent: 50},
 	} {
 		random := rand.New(rand.NewPCG(2, 7))
 		drawTrial := func() float64 {
@@ -115,7 +115,7 @@ func TestGateErrorRates(t *testing.T) {
 			}
 			return 1000 * x
 		}
-		runGate := func() analysis.GateStatus {
+		runGate := func() judge.GateStatus {
 			var before, after []float64
 			for _, interim := range stats.InterimAnalyses(140) {
 				for len(before) < interim.Repetitions {
@@ -130,10 +130,10 @@ func TestGateErrorRates(t *testing.T) {
 					return g.Status
 				}
 			}
-			return analysis.GateInconclusive
+			return judge.GateInconclusive
 		}
 
-		counts := map[analysis.GateStatus]int{}
+		counts := map[judge.GateStatus]int{}
 		for range runs {
 			counts[runGate()]++
 		}

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/testsupport/runtest"
 )
 
@@ -15,21 +16,21 @@ func TestTimeoutsDoNotWin(t *testing.T) {
 	for name, tt := range map[string]struct {
 		errorRates []float64
 		best       string
-		status     analysis.GateStatus
+		status     judge.GateStatus
 	}{
-		"no errors": {errorRates: []float64{0, 0, 0, 0}, best: "v02", status: analysis.GatePassed},
+		"no errors": {errorRates: []float64{0, 0, 0, 0}, best: "v02", status: judge.GatePassed},
 		"too few errors to affect p99": {
-			errorRates: []float64{0.005, 0.005, 0.005, 0.005}, best: "v02", status: analysis.GateRegression,
+			errorRates: []float64{0.005, 0.005, 0.005, 0.005}, best: "v02", status: judge.GateRegression,
 		},
-		"more errors": {errorRates: []float64{0.02, 0.03, 0.02, 0.03}, best: "v01", status: analysis.GateRegression},
+		"more errors": {errorRates: []float64{0.02, 0.03, 0.02, 0.03}, best: "v01", status: judge.GateRegression},
 		"errors in half of the repetitions": {
-			errorRates: []float64{0.03, 0, 0.03, 0}, best: "v01", status: analysis.GateInconclusive,
+			errorRates: []float64{0.03, 0, 0.03, 0}, best: "v01", status: judge.GateInconclusive,
 		},
 	} {
 		run := runtest.Timeouts(tt.errorRates)
-		result := analysis.Summarize(run).Results[0]
+		result := runtest.FirstResult(run)
 		assert.Equal(t, tt.best, result.Best, name)
-		assert.Equal(t, tt.best == "v01", result.Comparisons[0].Fails(), name)
+		assert.Equal(t, tt.best == "v01", result.Comparisons()[0].Fails(), name)
 		assert.Equal(t, tt.status, evaluate(run, 0.05).Status, name)
 	}
 }
@@ -41,12 +42,10 @@ func TestBothPercentilesFail(t *testing.T) {
 	for _, trial := range runtest.TrialsOf(run, "v01") {
 		runtest.SetErrors(trial, 1000, 100)
 	}
-	v := analysis.Summarize(run).Variants[1]
-	assert.Empty(t, v.Verdict)
-	assert.Zero(t, v.Ratio)
+	assert.Nil(t, runtest.FirstResult(run).Rows[1].Comparison)
 	assert.Len(t, analysis.NotableFailures(run), 2)
 
 	row := evaluate(run, 0.05).Rows[0]
-	assert.Equal(t, analysis.GateInconclusive, row.Gate)
+	assert.Equal(t, judge.GateInconclusive, row.Status)
 	assert.Equal(t, &analysis.Problem{Kind: analysis.ProblemPercentileFailed}, row.Problem)
 }

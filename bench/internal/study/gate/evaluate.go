@@ -5,81 +5,49 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
 
-// Result is the evaluation of a regression gate, which typically compares a new build with the
-// old one under several loads.
-type Result struct {
-	// Status is the outcome of the gate as a whole.
-	Status analysis.GateStatus
-	// MaxRegression is the largest acceptable loss: 0.05 is 5%.
-	MaxRegression float64
-	// Rows has one comparison per load. A mixed load is followed by its operation types. If all loads
-	// use the same metric, the last row is their geometric mean. The mean is more precise than a
-	// single load, so it can detect a regression earlier. It never passes a build, because gains under
-	// some loads could hide a loss under another.
-	Rows []analysis.Comparison
-	// Violations are the lost writes and incorrect reads of variants whose baselines have none.
-	Violations []string
-	// Incomplete reports whether the run was interrupted or is still in progress.
-	Incomplete bool
-	// DependsOnMachine reports whether the load of the machine may have affected any variant.
-	DependsOnMachine bool
-	// SlowStarts counts, over all loads, the freshly started clusters that were outliers. Like the
-	// geometric mean, it can fail a build but not pass it.
-	SlowStarts stats.OutlierCounts
-	// TooFewStarts reports whether some load had too few repetitions to rule out rare slow starts.
-	TooFewStarts bool
-}
-
-// NeedsRepetitions reports whether the gate is still open and more repetitions could decide it.
-// They cannot if a row has a warning.
-func (g *Result) NeedsRepetitions() bool {
-	if g.Status == analysis.GatePassed {
-		return g.TooFewStarts
-	}
-	hasWarning := slices.ContainsFunc(g.Rows, func(row analysis.Comparison) bool { return row.Warning != nil })
-	return g.Status == analysis.GateInconclusive && !hasWarning
-}
-
 // Evaluate tests the variants of a run against its MaxRegression. A build passes only if it passes
 // under every load. Evaluate returns nil if no variant has a baseline.
-func Evaluate(run *results.Run) *Result { return newEvaluator(analysis.New(run)).evaluate() }
+func Evaluate(run *results.Run) *judge.Gate { return newEvaluator(run).evaluate() }
 
 // evaluator compares variants with the limit of a gate.
 type evaluator struct {
 	analyzer    *analysis.Analyzer
 	limit       float64 // the largest acceptable loss
+	level       float64 // the confidence level of the rows
 	uncorrected float64 // the confidence level without the correction for the number of rows
 }
 
-// newEvaluator raises the confidence level of a to that of the gate's rows. A gate that may stop
-// early has recorded a higher level for its interim analysis, so that 95% holds for the run as a
-// whole.
-func newEvaluator(a *analysis.Analyzer) *evaluator {
-	info := &a.Run.Experiment
-	e := &evaluator{analyzer: a, limit: info.MaxRegression, uncorrected: cmp.Or(info.Confidence, stats.Confidence)}
-	a.Confidence = stats.PerComparisonConfidence(e.uncorrected, e.countRows())
-	a.IgnoresOutliers = true
+// newEvaluator returns the evaluator of a run. A gate that may stop early has recorded a higher confidence
+// level for its interim analysis, so that 95% holds for the run as a whole.
+func newEvaluator(run *results.Run) *evaluator {
+	e := &evaluator{
+		analyzer:    analysis.NewIgnoringOutliers(run),
+		limit:       run.Experiment.MaxRegression,
+		uncorrected: cmp.Or(run.Experiment.Confidence, stats.Confidence),
+	}
+	e.level = stats.PerComparisonConfidence(e.uncorrected, e.countRows())
 	return e
 }
 
-func (e *evaluator) evaluate() *Result {
+func (e *evaluator) evaluate() *judge.Gate {
 	run := e.analyzer.Run
 	variants := e.variantsWithBaseline()
 	if len(variants) == 0 {
 		return nil
 	}
 
-	g := &Result{MaxRegression: e.limit, Incomplete: !run.Complete}
+	g := &judge.Gate{MaxRegression: e.limit, Incomplete: !run.Complete}
 	g.DependsOnMachine = len(run.MachineDependentVariants()) > 0
-	statuses := map[analysis.GateStatus]bool{}
+	statuses := map[judge.GateStatus]bool{}
 	var loads []analysis.Comparison // the rows, without those of single operation types
 	for _, variant := range variants {
 		v := e.analyzer.Samples(variant.ID)
-		baseline := e.analyzer.Samples(variant.BaselineID)
+		baseline := e.baselineOf(variant)
 		for i, metric := range e.metricsOf(variant) {
 			row := e.evaluateRow(v, baseline, metric)
 			var starts stats.OutlierCounts
@@ -87,58 +55,67 @@ func (e *evaluator) evaluate() *Result {
 			if !baseline.NeverWorked() {
 				if row.Warning == nil {
 					starts = countSlowStarts(metric, v.Values(metric), baseline.Values(metric))
-					g.checkSlowStarts(&row, starts)
+					checkSlowStarts(g, &row, starts)
 				}
-				statuses[row.Gate] = true
+				statuses[row.Status] = true
 			}
 			g.Rows = append(g.Rows, row)
 			if i == 0 {
 				g.SlowStarts.Add(starts)
-				loads = append(loads, row)
+				loads = append(loads, row.Comparison)
 			}
 		}
-		if len(run.Violations(variant.BaselineID)) == 0 {
+		if len(run.Violations(baseline.Variant.ID)) == 0 {
 			g.Violations = append(g.Violations, run.Violations(variant.ID)...)
 		}
 	}
-	if mean, ratios := e.analyzer.Geomean(loads); mean != nil {
-		e.applyLimit(mean, ratios, slices.Repeat([]float64{1}, len(ratios)))
-		g.Rows = append(g.Rows, *mean)
-		if mean.Gate == analysis.GateRegression {
-			statuses[analysis.GateRegression] = true
+	if comparison, ratios := e.analyzer.Geomean(loads, e.level); comparison != nil {
+		mean := judge.GateRow{Comparison: *comparison}
+		e.applyLimit(&mean, ratios, slices.Repeat([]float64{1}, len(ratios)))
+		g.Rows = append(g.Rows, mean)
+		if mean.Status == judge.GateRegression {
+			statuses[judge.GateRegression] = true
 		}
 	}
 
 	minExcessSlowStarts, _ := g.SlowStarts.ExcessRate()
 	switch {
-	case statuses[analysis.GateRegression], len(g.Violations) > 0, minExcessSlowStarts > 0:
-		g.Status = analysis.GateRegression
+	case statuses[judge.GateRegression], len(g.Violations) > 0, minExcessSlowStarts > 0:
+		g.Status = judge.GateRegression
 	case len(statuses) == 0:
-		g.Status = analysis.GateNotCompared
-	case statuses[analysis.GateInconclusive]:
-		g.Status = analysis.GateInconclusive
+		g.Status = judge.GateNotCompared
+	case statuses[judge.GateInconclusive]:
+		g.Status = judge.GateInconclusive
 	default:
-		g.Status = analysis.GatePassed
+		g.Status = judge.GatePassed
 	}
 	return g
+}
+
+// baselineOf returns the samples of a variant's baseline, or nil if it has none or is one itself.
+func (e *evaluator) baselineOf(v *results.Variant) *analysis.Samples {
+	if id := e.analyzer.Run.Design.GroupOf(v.ID).Baseline; id != v.ID {
+		return e.analyzer.Samples(id)
+	}
+	return nil
 }
 
 // variantsWithBaseline returns the measured variants that have a baseline.
 func (e *evaluator) variantsWithBaseline() []*results.Variant {
 	return slices.DeleteFunc(e.analyzer.Run.MeasuredVariants(), func(v *results.Variant) bool {
-		return e.analyzer.Samples(v.BaselineID) == nil
+		return e.baselineOf(v) == nil
 	})
 }
 
-// metricsOf returns the metrics on which a variant must pass: the requested one and, under a
+// metricsOf returns the metrics on which a variant must pass: that of its goal and, under a
 // mixed load, one for each operation type that its baseline also has.
 func (e *evaluator) metricsOf(v *results.Variant) []string {
-	metrics := []string{e.analyzer.RequestedMetric(v)}
-	if e.analyzer.Samples(v.ID).NeverWorked() || e.analyzer.Samples(v.BaselineID).NeverWorked() {
+	metrics := []string{e.analyzer.Run.Design.GroupOf(v.ID).Goal.Metric}
+	if e.analyzer.Samples(v.ID).NeverWorked() || e.baselineOf(v).NeverWorked() {
 		return metrics
 	}
 	for _, metric := range e.analyzer.OperationMetrics(v) {
-		if e.analyzer.Samples(v.BaselineID).Variant.Reports(results.MetricByKey(metric)) {
+		if e.baselineOf(v).Variant.Reports(results.MetricByKey(metric)) {
 			metrics = append(metrics, metric)
 		}
 	}
@@ -159,12 +136,10 @@ func (e *evaluator) countRows() int {
 }
 
 // evaluateRow compares a variant with its baseline by one metric and by their failures.
-func (e *evaluator) evaluateRow(v, baseline *analysis.Samples, metric string) analysis.Comparison {
-	row := analysis.Comparison{
-		Variant:  v.Variant.ID,
-		Baseline: baseline.Variant.ID,
-		Metric:   metric,
-		Gate:     analysis.GateInconclusive,
+func (e *evaluator) evaluateRow(v, baseline *analysis.Samples, metric string) judge.GateRow {
+	row := judge.GateRow{
+		Comparison: analysis.Comparison{Variant: v.Variant.ID, Baseline: baseline.Variant.ID, Metric: metric},
+		Status:     judge.GateInconclusive,
 	}
 	row.Load, row.Name = analysis.SplitSettings(e.analyzer.Run.Experiment.Axes, &v.Variant, &baseline.Variant)
 	percentileFailed := v.PercentileFailed(metric)
@@ -181,22 +156,22 @@ func (e *evaluator) evaluateRow(v, baseline *analysis.Samples, metric string) an
 	extraErrors := stats.PairedDifference(
 		analysis.ErrorRates(e.analyzer.Run, v.Variant.ID, op, failsRepeatedly),
 		analysis.ErrorRates(e.analyzer.Run, baseline.Variant.ID, op, failsRepeatedly),
-		e.analyzer.Confidence)
+		e.level)
 	mayFailTooOften := extraErrors.Hi > e.limit
 	switch {
 	case v.NeverWorked() && baseline.NeverWorked():
 		row.Problem = v.ErrorProblem(analysis.ProblemBothFailed)
 	case baseline.NeverWorked():
-		row.Gate = analysis.GatePassed
+		row.Status = judge.GatePassed
 		row.Problem = baseline.ErrorProblem(analysis.ProblemBaselineFailed)
 	case extraErrors.Lo > 0:
-		row.Gate = analysis.GateRegression
+		row.Status = judge.GateRegression
 		row.Problem = failureProblem(v, op, failsRepeatedly)
-	case v.NeverWorked(), mayFailTooOften && row.Gate != analysis.GateRegression:
-		row.Gate = analysis.GateInconclusive
+	case v.NeverWorked(), mayFailTooOften && row.Status != judge.GateRegression:
+		row.Status = judge.GateInconclusive
 		row.Problem = failureProblem(v, op, failsRepeatedly)
-	case v.Limit != nil && baseline.Limit == nil && row.Gate != analysis.GateRegression: // even one stall must not pass
-		row.Gate = analysis.GateInconclusive
+	case v.Limit != nil && baseline.Limit == nil && row.Status != judge.GateRegression: // even one stall must not pass
+		row.Status = judge.GateInconclusive
 		row.Problem = v.LimitProblem()
 	case percentileFailed:
 		row.Problem = &analysis.Problem{Kind: analysis.ProblemPercentileFailed}
@@ -217,10 +192,10 @@ func (e *evaluator) evaluateRow(v, baseline *analysis.Samples, metric string) an
 // Any row can fail a build, so failing uses a confidence level that is corrected for the number of
 // rows. Passing needs no correction: all rows must pass, so a regression passes no more often than
 // its own row does (an intersection-union test).
-func (e *evaluator) applyLimit(row *analysis.Comparison, values, baseline []float64) {
-	row.Ratio = stats.PairedRatio(values, baseline, e.analyzer.Confidence)
+func (e *evaluator) applyLimit(row *judge.GateRow, values, baseline []float64) {
+	row.Ratio = stats.PairedRatio(values, baseline, e.level)
 	row.Verdict = row.Ratio.Verdict(analysis.Direction(row.Metric))
-	row.Gate = analysis.GateInconclusive
+	row.Status = judge.GateInconclusive
 	if !row.Ratio.HasInterval() {
 		return
 	}
@@ -236,16 +211,16 @@ func (e *evaluator) applyLimit(row *analysis.Comparison, values, baseline []floa
 
 	switch {
 	case maxLoss <= e.limit:
-		row.Gate = analysis.GatePassed
+		row.Status = judge.GatePassed
 	case row.Ratio.ExcludesOne() && loss > e.limit:
 		row.Verdict = stats.Worse // the limit can be below what other comparisons call equivalent
-		row.Gate = analysis.GateRegression
+		row.Status = judge.GateRegression
 	}
 }
 
 // applyWarning withdraws a row's ratio if its two sides are not comparable. The row is then
 // inconclusive, unless it is a regression even in the best case for the variant.
-func (e *evaluator) applyWarning(row *analysis.Comparison, v, baseline *analysis.Samples) {
+func (e *evaluator) applyWarning(row *judge.GateRow, v, baseline *analysis.Samples) {
 	warning := analysis.CheckComparable(row.Metric, v, baseline)
 	if warning == nil {
 		return
@@ -253,11 +228,11 @@ func (e *evaluator) applyWarning(row *analysis.Comparison, v, baseline *analysis
 	bestCase := *row
 	ratios := analysis.BestCaseRatios(row.Metric, v, baseline)
 	e.applyLimit(&bestCase, ratios, slices.Repeat([]float64{1}, len(ratios)))
-	isRegression := bestCase.Gate == analysis.GateRegression
+	isRegression := bestCase.Status == judge.GateRegression
 
 	row.MaxLoss = nil
 	if isRegression && !v.IsCensored(row.Metric) {
-		if row.Gate != analysis.GateRegression { // too few trials have completed an operation
+		if row.Status != judge.GateRegression { // too few trials have completed an operation
 			row.Ratio = bestCase.Ratio
 			row.MakeBound()
 		}
@@ -265,10 +240,10 @@ func (e *evaluator) applyWarning(row *analysis.Comparison, v, baseline *analysis
 		row.Warning = warning
 		row.Ratio = stats.Estimate{}
 	}
-	row.Gate = analysis.GateInconclusive
+	row.Status = judge.GateInconclusive
 	row.Verdict = stats.Inconclusive
 	if isRegression {
-		row.Gate = analysis.GateRegression
+		row.Status = judge.GateRegression
 		row.Verdict = stats.Worse
 	}
 }
@@ -298,7 +273,7 @@ func countSlowStarts(metric string, values, baseline []float64) stats.OutlierCou
 // checkSlowStarts fails a row whose variant has significantly more slow starts than the baseline.
 // It also keeps a row from passing while the excess may be too large. Acceptable is one start in
 // ten or, if that is more, as many starts at half speed as add up to MaxRegression.
-func (g *Result) checkSlowStarts(row *analysis.Comparison, starts stats.OutlierCounts) {
+func checkSlowStarts(g *judge.Gate, row *judge.GateRow, starts stats.OutlierCounts) {
 	acceptable := max(0.1, 2*g.MaxRegression)
 	minExcess, maxExcess := starts.ExcessRate()
 	noOutliers := stats.OutlierCounts{Repetitions: starts.Repetitions}
@@ -307,10 +282,10 @@ func (g *Result) checkSlowStarts(row *analysis.Comparison, starts stats.OutlierC
 	g.TooFewStarts = g.TooFewStarts || tooFew
 
 	switch {
-	case minExcess > 0 && row.Gate != analysis.GateRegression:
-		row.Gate = analysis.GateRegression
-	case row.Gate == analysis.GatePassed && maxExcess > acceptable && !tooFew:
-		row.Gate = analysis.GateInconclusive
+	case minExcess > 0 && row.Status != judge.GateRegression:
+		row.Status = judge.GateRegression
+	case row.Status == judge.GatePassed && maxExcess > acceptable && !tooFew:
+		row.Status = judge.GateInconclusive
 	default:
 		return
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
 )
@@ -18,47 +19,49 @@ func TestGateProblems(t *testing.T) {
 	errorRate := &analysis.Problem{Kind: analysis.ProblemErrorRate, Operation: results.AllOperations, ErrorRate: 0.02}
 
 	for _, tt := range []struct {
-		status     analysis.GateStatus
+		status     judge.GateStatus
 		get, put   *analysis.Problem
 		conclusion string
 		notes      []string
 		getVerdict string
 	}{
 		{
-			status: analysis.GateNotCompared, get: baselineFailed, put: baselineFailed,
+			status: judge.GateNotCompared, get: baselineFailed, put: baselineFailed,
 			conclusion: "NOT COMPARED: op=put: baseline failed: " + cause + ".",
 			getVerdict: "baseline failed",
 		},
 		{
-			status: analysis.GateRegression, get: failed, put: failed,
+			status: judge.GateRegression, get: failed, put: failed,
 			conclusion: "REGRESSION: op=put: build=new failed: " + cause + ".",
 			getVerdict: "failed",
 		},
 		{
-			status: analysis.GateRegression, get: failed, put: errorRate,
+			status: judge.GateRegression, get: failed, put: errorRate,
 			conclusion: "REGRESSION: op=put: build=new: 2% of operations failed.",
 			notes:      []string{"op=get: failed: " + cause + "."},
 			getVerdict: "failed",
 		},
 		{
-			status:     analysis.GateInconclusive,
+			status:     judge.GateInconclusive,
 			conclusion: "INCONCLUSIVE: a loss of more than 5% is neither confirmed nor ruled out. Let the run finish.",
 			getVerdict: "inconclusive",
 		},
 		{
-			status: analysis.GatePassed, get: baselineFailed,
+			status: judge.GatePassed, get: baselineFailed,
 			conclusion: "PASSED: a loss of more than 5% is ruled out.",
 			notes:      []string{"op=get: baseline failed: " + cause + "."},
 			getVerdict: "baseline failed",
 		},
 	} {
-		g := &Result{Status: tt.status, MaxRegression: 0.05, Incomplete: true, Rows: []analysis.Comparison{
-			{Load: "op=get", Name: "build=new", Metric: results.MetricThroughput, Gate: tt.status, Problem: tt.get},
-			{Load: "op=put", Name: "build=new", Metric: results.MetricThroughput, Gate: tt.status, Problem: tt.put},
-		}}
+		row := func(load string, problem *analysis.Problem) judge.GateRow {
+			c := analysis.Comparison{Load: load, Name: "build=new", Metric: results.MetricThroughput, Problem: problem}
+			return judge.GateRow{Comparison: c, Status: tt.status}
+		}
+		g := &judge.Gate{Status: tt.status, MaxRegression: 0.05, Incomplete: true}
+		g.Rows = []judge.GateRow{row("op=get", tt.get), row("op=put", tt.put)}
 		assert.Equal(t, tt.conclusion, formatVerdict(g))
 
-		table := rowsTable(&report.Report{Summary: analysis.Summary{Loads: g.Rows}}, g)
+		table := rowsTable(&report.Report{}, g)
 		assert.Equal(t, tt.notes, table.Notes, tt.conclusion)
 		assert.Equal(t, tt.getVerdict, table.Rows[0][5], tt.conclusion)
 	}

@@ -6,47 +6,38 @@ import (
 	"errors"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/judge"
+	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/compare"
 )
 
-// Study is a regression gate. The comparison that it embeds provides the result of each load.
+// Study is a regression gate.
 type Study struct{ compare.Study }
 
-// Gated is the kind of the result of each load. It has no advice, which could contradict the gate's
-// own limit.
-const Gated analysis.ResultKind = "gated"
-
-// Summarize implements [study.Study].
-func (s Study) Summarize(a *analysis.Analyzer) analysis.Summary {
-	g := newEvaluator(a).evaluate()
-	summary := s.Study.Summarize(a)
-	if g != nil {
-		summary.Gate = g.Status
-		summary.Loads = g.Rows
-		summary.Curves = nil
-		for i := range summary.Results {
-			if r := &summary.Results[i]; len(r.Comparisons) > 0 {
-				r.Kind = Gated
-				r.Advice = analysis.Advice{Failed: r.Advice.Failed}
-			}
-		}
+// Analyze implements [study.Study].
+func (s Study) Analyze(run *results.Run) (analysis.Summary, judge.Answer) {
+	e := newEvaluator(run)
+	g := e.evaluate()
+	if g == nil {
+		return s.Study.Analyze(run)
 	}
-	return summary
+	return e.analyzer.Summarize(), judge.AnswerOfGate(e.analyzer, g, e.level)
 }
 
 // Outcome implements [study.Study]. A gate succeeds if it passes.
-func (s Study) Outcome(run *results.Run, summary *analysis.Summary) error {
-	if err := s.Study.Outcome(run, summary); err != nil || summary.Gate == "" {
+func (s Study) Outcome(r *report.Report) error {
+	g := r.Answer.Gate
+	if err := s.Study.Outcome(r); err != nil || g == nil {
 		return err
 	}
-	switch g := Evaluate(run); g.Status {
-	case analysis.GatePassed:
+	switch g.Status {
+	case judge.GatePassed:
 		return nil
-	case analysis.GateRegression:
+	case judge.GateRegression:
 		return study.Exitf(study.ExitRegression, "%s", formatVerdict(g))
-	case analysis.GateInconclusive:
+	case judge.GateInconclusive:
 		return study.Exitf(study.ExitInconclusive, "%s", formatVerdict(g))
 	default:
 		return errors.New(formatVerdict(g))

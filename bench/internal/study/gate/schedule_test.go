@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/lab"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study"
@@ -16,8 +17,11 @@ import (
 
 func newGate(t *testing.T, repetitions int) *study.Runner {
 	t.Helper()
-	e, m := labtest.Expand(t, "fixed: {topology: multi-process}\nvary: {batching: [greedy, none]}\n"+
+	e, _ := labtest.Expand(t, "fixed: {topology: multi-process}\nvary: {batching: [greedy, none]}\n"+
 		fmt.Sprintf("baseline: {batching: greedy}\nmeasure: {repetitions: %d, profile-duration: 0s}", repetitions), nil)
+	e.Kind = results.RunGate
+	m, err := experiment.Expand(e)
+	require.NoError(t, err)
 	run := study.NewRun(e, m)
 	run.Experiment.MaxRegression = 0.02
 	return study.NewRunner(all.For(run), run, e, m)

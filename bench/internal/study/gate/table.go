@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
@@ -13,41 +14,43 @@ import (
 	"raftlab/bench/internal/stats"
 )
 
-// loadsTable compares one change with its baseline under each load, and on average. It has a row
-// for each of Summary.Loads, and the verdict is its last column. The detail of a problem is too
-// long for a cell, so it gets a note, unless it is the one that the conclusion has already
-// explained.
-func loadsTable(r *report.Report, explained string) doc.Table {
-	rows := r.Summary.Loads
+// rowsTable has the rows of a gate, each with its largest possible loss and its status. The detail of a
+// problem is too long for a cell, so it gets a note, unless the verdict has already given it.
+func rowsTable(r *report.Report, g *judge.Gate) doc.Table {
+	first := &g.Rows[0]
 	t := doc.Table{Columns: slices.Concat(
 		doc.TextColumns("load"),
-		doc.NumberColumns(results.MetricByKey(rows[0].Metric).Name, "baseline", "change ["+phrase.CILabel+"]"),
+		doc.NumberColumns(results.MetricByKey(first.Metric).Name, "baseline", "change ["+phrase.CILabel+"]", "max loss"),
 		doc.TextColumns("verdict"),
 	)}
-	shown := map[string]bool{"": true, explained: true}
-	for i := range rows {
-		row := &rows[i]
-		load := loadLabel(row, &rows[0])
-		value := func(id string) string {
-			text := report.MetricCell(r.Variant(id), row.Metric).Text
-			return cmp.Or(text, doc.Missing)
-		}
-		verdict, detail := string(row.Verdict), ""
-		if row.Problem != nil {
-			verdict, detail = phrase.DescribeProblem(row)
+	shown := map[string]bool{"": true}
+	if row := decisiveRow(g); row != nil && row.Problem != nil {
+		_, detail := phrase.DescribeProblem(&row.Comparison)
+		shown[detail] = true
+	}
+	for i := range g.Rows {
+		row := &g.Rows[i]
+		load := loadLabel(row, first)
+		value := func(id string) string { return report.MetricCell(r.Variant(id), row.Metric).PlainText() }
+		verdict, detail := string(row.Status), ""
+		switch {
+		case row.Problem != nil:
+			verdict, detail = phrase.DescribeProblem(&row.Comparison)
+		case row.Load == analysis.Geomean && row.Status == judge.GatePassed: // an average passes no build
+			verdict = ""
 		}
 		if !shown[detail] {
 			shown[detail] = true
-			t.Notes = append(t.Notes, load+": "+phrase.Problem(row)+".")
+			t.Notes = append(t.Notes, load+": "+phrase.Problem(&row.Comparison)+".")
 		}
-		change := phrase.Join(" ", formatPreciseDelta(row.Ratio), phrase.Bound(row))
-		t.AddRow(load, value(row.Variant), value(row.Baseline), change, verdict)
+		change := phrase.Join(" ", formatPreciseDelta(row.Ratio), phrase.Bound(&row.Comparison))
+		t.AddRow(load, value(row.Variant), value(row.Baseline), change, formatMaxLoss(row), verdict)
 	}
 	return t
 }
 
 // loadLabel names a row by its load, and by its change and metric if those differ from the first's.
-func loadLabel(row, first *analysis.Comparison) string {
+func loadLabel(row, first *judge.GateRow) string {
 	label := row.Load
 	if row.Name != first.Name {
 		label = phrase.Join(" ", label, row.Name)
@@ -69,10 +72,4 @@ func formatPreciseDelta(ratio stats.Estimate) string {
 		return percent(ratio.Center)
 	}
 	return fmt.Sprintf("%s [%s, %s]", percent(ratio.Center), percent(ratio.Lo), percent(ratio.Hi))
-}
-
-// showLoads makes a table of loads the main table of a report, and gives it a section on the page.
-func showLoads(f *report.Findings, t doc.Table) {
-	f.Tables = []doc.Table{t}
-	f.Sections = []doc.Section{{ID: "loads", Title: "Change by load", Detail: doc.Full, Blocks: []doc.Block{t}}}
 }

@@ -10,6 +10,7 @@ import (
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
@@ -25,10 +26,8 @@ func (Study) Findings(r *report.Report) report.Findings {
 		return compare.Study{}.Findings(r)
 	}
 	conclusion := phrase.Join(" ", "Throughput: "+m.throughput()+".", m.shortfall())
-	f := compare.NewFindings(r, func(*analysis.Result) string { return conclusion })
+	f := compare.NewFindings(r, func(result *judge.Result) string { return compare.Qualify(r, result, conclusion) })
 	f.Stats = m.stats(r)
-	f.Repetitions = 0
-	f.Duration = 0
 	f.Next = doc.Command{Purpose: "Explain", Line: r.Run.ExplainCommand}
 	if !r.Run.Complete {
 		f.Incomplete = m.incomplete(r.Run, len(f.Failures) > 0)
@@ -52,7 +51,7 @@ func (Study) Findings(r *report.Report) report.Findings {
 				doc.Property{Name: "Downtime", Value: m.downtime(r)},
 				doc.Property{Name: "Catch-up", Value: report.MetricCell(m.VariantSummary, results.MetricCatchUp).Text},
 			),
-			doc.Note{Severity: doc.Warning, Text: phrase.Join(" ", m.shortfall(), r.ExplainSnapshots(r.Summary.Results...))},
+			doc.Note{Severity: doc.Warning, Text: phrase.Join(" ", m.shortfall(), r.ExplainSnapshots(r.Answer.Results...))},
 		}},
 		{Blocks: []doc.Block{histogram}},
 	}
@@ -103,7 +102,7 @@ func newMeasurement(r *report.Report) (m measurement, ok bool) {
 		for i := range run.Trials {
 			run.Trials[i].Outcome = results.OutcomeOK
 		}
-		m.VariantSummary = &analysis.Summarize(&run).Variants[0]
+		m.VariantSummary = &analysis.New(&run).Summarize().Variants[0]
 	}
 	for _, t := range run.TrialsOf("", results.TrialMeasured) {
 		if t.Outcome == results.OutcomeOK {

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/design"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study/all"
@@ -17,14 +18,14 @@ import (
 // newLoad returns a plain load of one trial of 5 s, which has no stages.
 func newLoad() (*results.Run, *results.Trial) {
 	b := runtest.NewBuilder(1, results.ExperimentInfo{
-		Name: "load", Plain: true, Metric: results.MetricAuto, Repetitions: 1, DurationS: 5,
+		Name: "load", Metric: results.MetricAuto, Repetitions: 1, DurationS: 5,
 	})
 	v := b.AddMeasured(1000, 4e5)
 	b.Run.Trials = []results.Trial{b.NewTrial(*v, 1)}
 	trial := &b.Run.Trials[0]
 	trial.WindowS = 5
 	trial.Stages = nil
-	return b.Run, trial
+	return runtest.Plan(b.Run, design.Question{Kind: results.RunLoad}), trial
 }
 
 // digest returns what the terminal shows of a run, with single spaces between all words.

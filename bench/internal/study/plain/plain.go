@@ -5,45 +5,24 @@ package plain
 import (
 	"context"
 	"errors"
-	"slices"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/lab"
 	"raftlab/bench/internal/lab/profile"
-	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/compare"
 )
 
-// Kind is the kind of a plain load's summary.
-const Kind analysis.ExperimentKind = "load"
-
 // Study measures the only variant of an experiment.
 type Study struct{ compare.Study }
 
-// Summarize implements [study.Study].
-func (s Study) Summarize(a *analysis.Analyzer) analysis.Summary {
-	summary := s.Study.Summarize(a)
-	summary.Kind = Kind
-	if len(a.Run.Trials) == 1 {
-		// No other trial has left data behind, and a warning need not say which trial it is about.
-		summary.Warnings = slices.DeleteFunc(summary.Warnings, func(w results.Warning) bool {
-			return w.Kind == results.WarnExternalCluster
-		})
-		for i := range summary.Warnings {
-			summary.Warnings[i].Subject = ""
-		}
-	}
-	return summary
-}
-
 // Outcome implements [study.Study]. It does not repeat a reason that the report has just given.
-func (s Study) Outcome(run *results.Run, summary *analysis.Summary) error {
-	if len(run.Trials) == 1 && run.Trials[0].Operations > 0 && summary.Variants[0].Failed {
+func (s Study) Outcome(r *report.Report) error {
+	if trials := r.Run.Trials; len(trials) == 1 && trials[0].Operations > 0 && r.Summary.Variants[0].Failed {
 		return errors.New("the load failed")
 	}
-	return s.Study.Outcome(run, summary)
+	return s.Study.Outcome(r)
 }
 
 // Schedule implements [study.Study].

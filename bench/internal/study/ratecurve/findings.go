@@ -7,6 +7,7 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
@@ -17,9 +18,7 @@ import (
 
 // Findings implements [study.Study].
 func (Study) Findings(r *report.Report) report.Findings {
-	f := compare.NewFindings(r, func(curve *analysis.Result) string { return describe(r, curve) })
-	f.Stats = nil
-	f.Repetitions = 0
+	f := compare.NewFindings(r, func(curve *judge.Result) string { return compare.Qualify(r, curve, describe(r, curve)) })
 	f.Metric = results.MetricThroughput
 	f.Chart = report.SaturationChart(r, results.MetricP50) // every report has the one of p99
 	f.Tables = []doc.Table{table(r)}
@@ -33,11 +32,11 @@ func (Study) Findings(r *report.Report) report.Findings {
 }
 
 // describe states the last point of a curve before any overload, and the overloaded ones.
-func describe(r *report.Report, curve *analysis.Result) string {
+func describe(r *report.Report, curve *judge.Result) string {
 	var sustained string
 	var overloaded []string
 	achieved := 0.0
-	for _, id := range curve.Variants {
+	for _, id := range curve.Variants() {
 		switch v := r.Variant(id); {
 		case !v.Worked():
 		case v.Overloaded:
@@ -85,11 +84,11 @@ func table(r *report.Report) doc.Table {
 		}
 	}
 	t := doc.Table{Columns: slices.Concat(doc.NumberColumns(headings...), doc.TextColumns(""))}
-	for _, curve := range r.Summary.Results {
-		if len(r.Summary.Results) > 1 {
+	for _, curve := range r.Answer.Results {
+		if len(r.Answer.Results) > 1 {
 			t.AddRow(r.FormatConditions(curve.Conditions))
 		}
-		for _, id := range curve.Variants {
+		for _, id := range curve.Variants() {
 			v := r.Variant(id)
 			row := []string{v.Variant.Setting(rateAxis)}
 			if v.Variant.Rate() == 0 {

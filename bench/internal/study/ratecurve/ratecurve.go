@@ -4,25 +4,16 @@
 package ratecurve
 
 import (
-	"cmp"
-	"maps"
-	"math"
-	"slices"
 	"time"
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/lab"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/compare"
 )
-
-// Kind is the kind of the summary.
-const Kind analysis.ExperimentKind = "rate-curve"
-
-// Curve is the kind of each result. Its variants are in ascending order of their rates.
-const Curve analysis.ResultKind = "rate-curve"
 
 // The trial of each point, unless the user chooses otherwise. Five points take half a minute.
 const (
@@ -40,7 +31,7 @@ type Study struct{ compare.Study }
 // Errors are of type *results.UsageError.
 func Prepare(e *experiment.Experiment) error {
 	m := &e.Measure
-	e.RateCurve = true
+	e.Kind = results.RunRateCurve
 	e.Baseline = nil
 	m.Extend(minWarmup, 0)
 	if !m.DurationRange.IsFixed() {
@@ -68,34 +59,7 @@ func (Study) Schedule(runner *study.Runner) study.Schedule {
 	return s
 }
 
-// Summarize implements [study.Study]. It has one result for each curve.
-func (Study) Summarize(a *analysis.Analyzer) analysis.Summary {
-	variants := a.Run.MeasuredVariants()
-	load := func(v *results.Variant) float64 { return cmp.Or(v.Rate(), math.Inf(1)) } // a closed loop comes last
-	slices.SortStableFunc(variants, func(v, w *results.Variant) int { return cmp.Compare(load(v), load(w)) })
-
-	var curves []analysis.Result
-	for _, v := range variants {
-		conditions := map[string]string{}
-		maps.Copy(conditions, v.Params)
-		delete(conditions, rateAxis)
-		i := slices.IndexFunc(curves, func(c analysis.Result) bool { return maps.Equal(c.Conditions, conditions) })
-		if i < 0 {
-			i = len(curves)
-			curves = append(curves, analysis.Result{
-				Kind: analysis.NoData, Conditions: conditions, Metric: a.RequestedMetric(v),
-			})
-		}
-		c := &curves[i]
-		c.Variants = append(c.Variants, v.ID)
-		samples := a.Samples(v.ID)
-		samples.Name = analysis.FormatSetting(rateAxis, v.Setting(rateAxis))
-		if samples.Worked() {
-			c.Kind = Curve
-			c.Measured++
-		}
-	}
-	summary := a.NewSummary(curves)
-	summary.Kind = Kind
-	return summary
+// Analyze implements [study.Study]. It has one result for each curve.
+func (Study) Analyze(run *results.Run) (analysis.Summary, judge.Answer) {
+	return compare.AnalyzeGroups(run)
 }

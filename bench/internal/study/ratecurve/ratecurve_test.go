@@ -7,10 +7,11 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/design"
+	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study/all"
-	"raftlab/bench/internal/study/ratecurve"
 	"raftlab/bench/internal/testsupport/golden"
 	"raftlab/bench/internal/testsupport/runtest"
 	"raftlab/bench/internal/testsupport/texttest"
@@ -19,7 +20,7 @@ import (
 // twoCurves has rates out of order, two overloaded points and one that failed.
 func twoCurves() *report.Report {
 	b := runtest.NewBuilder(1, results.ExperimentInfo{
-		Name: "load", Axes: []string{"rate", "batching"}, RateCurve: true, Metric: results.MetricAuto,
+		Name: "load", Axes: []string{"rate", "batching"}, Metric: results.MetricAuto,
 		Repetitions: 4, DurationS: 5,
 	})
 	b.AddMeasured(12000, 2e9, "rate=200000", "batching=greedy")
@@ -37,20 +38,22 @@ func twoCurves() *report.Report {
 			}
 		})
 	}
+	runtest.Plan(b.Run, design.Question{Kind: results.RunRateCurve})
 	r := &report.Report{Run: runtest.FailVariant(b.Run, "v04", "node 1 exited")}
 	all.Analyze(r)
 	return r
 }
 
 func TestSummary(t *testing.T) {
-	summary := twoCurves().Summary
-	require.Len(t, summary.Results, 2)
+	r := twoCurves()
+	summary := r.Summary
+	require.Len(t, r.Answer.Results, 2)
 	for i, want := range [][]string{{"v02", "v03", "v01"}, {"v05", "v06", "v04"}} {
-		curve := summary.Results[i]
-		assert.Equal(t, ratecurve.Curve, curve.Kind)
-		assert.Equal(t, want, curve.Variants)
+		curve := r.Answer.Results[i]
+		assert.Equal(t, judge.Described, curve.Kind)
+		assert.Equal(t, want, curve.Variants())
 		assert.Empty(t, curve.Best)
-		assert.Empty(t, curve.Comparisons)
+		assert.Empty(t, curve.Comparisons())
 	}
 	assert.Empty(t, summary.Curves, "they would recommend a rate")
 	assert.Empty(t, summary.Warnings)

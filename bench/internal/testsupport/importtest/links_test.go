@@ -19,6 +19,8 @@ func TestAnalysisDoesNotLinkTheServer(t *testing.T) {
 		"-f", `{{.ImportPath}}:{{join .Imports " "}}`,
 		"raftlab/bench/internal/analysis",
 		"raftlab/bench/internal/analysis/cpuprofile",
+		"raftlab/bench/internal/design",
+		"raftlab/bench/internal/judge",
 		"raftlab/bench/internal/report/doc",
 		"raftlab/bench/internal/report/doc/chart",
 		"raftlab/bench/internal/lab/history",

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/judge"
 )
 
 // TestRandomLab runs random commands against random stores. RAFTLAB_LAB
@@ -72,18 +72,18 @@ func TestRandomLab(t *testing.T) {
 		case gate:
 			gates++
 			worse := s.Effects["build=new"] < -math.Log(1.1)
-			if a.Gate == analysis.GatePassed && worse || a.Gate == analysis.GateRegression && s.Effects["build=new"] >= 0 {
+			if a.Gate == judge.GatePassed && worse || a.Gate == judge.GateRegression && s.Effects["build=new"] >= 0 {
 				wrong++
 				t.Log(name)
 			}
-			exitCodes := map[analysis.GateStatus]int{analysis.GateRegression: 3, analysis.GateInconclusive: 4}
+			exitCodes := map[judge.GateStatus]int{judge.GateRegression: 3, judge.GateInconclusive: 4}
 			assert.Equal(t, exitCodes[a.Gate], o.code, name)
 			continue
 		}
 		assert.Zero(t, o.code, name)
 		for _, result := range a.Results {
 			held := true
-			for _, e := range result.Comparisons {
+			for _, e := range result.Comparisons() {
 				ratio := speed[e.Variant] / speed[result.Baseline]
 				held = held && (!e.Ratio.HasInterval() || e.Ratio.Lo <= ratio && ratio <= e.Ratio.Hi)
 			}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/testutil"
 )
@@ -66,22 +66,22 @@ func TestGateWithAShortWindow(t *testing.T) {
 	for _, tt := range testutil.FewIfShort(t, []struct {
 		before, after time.Duration
 		flags         string
-		want          analysis.GateStatus
+		want          judge.GateStatus
 	}{
-		{before: fast, after: slower, flags: "-d 6s", want: analysis.GateRegression},
-		{before: fast, after: slower, flags: "-d 1s", want: analysis.GateRegression},
-		{before: fast, after: slower, flags: "-d 6s --metric p50", want: analysis.GateRegression},
-		{before: fast, after: slower, flags: "-d 1s --metric p50", want: analysis.GateRegression},
-		{before: slow, after: slower, flags: "-d 6s", want: analysis.GateInconclusive},
-		{before: slow, after: slower, flags: "-d 6s --metric p50", want: analysis.GateInconclusive},
-		{before: slower, after: slower, flags: "-d 1s", want: analysis.GateInconclusive},
-		{before: slower, after: fast, flags: "-d 6s", want: analysis.GateInconclusive},
+		{before: fast, after: slower, flags: "-d 6s", want: judge.GateRegression},
+		{before: fast, after: slower, flags: "-d 1s", want: judge.GateRegression},
+		{before: fast, after: slower, flags: "-d 6s --metric p50", want: judge.GateRegression},
+		{before: fast, after: slower, flags: "-d 1s --metric p50", want: judge.GateRegression},
+		{before: slow, after: slower, flags: "-d 6s", want: judge.GateInconclusive},
+		{before: slow, after: slower, flags: "-d 6s --metric p50", want: judge.GateInconclusive},
+		{before: slower, after: slower, flags: "-d 1s", want: judge.GateInconclusive},
+		{before: slower, after: fast, flags: "-d 6s", want: judge.GateInconclusive},
 	}) {
 		args := "--clients 2 --slices off --repetitions 4 --vary build=old,new --max-regression 5% " + tt.flags
 		o := runCommand(t, slowPuts(tt.before, tt.after), 1, args)
 		assert.Equal(t, tt.want, o.results[0].Gate, "%+v\n%s", tt, o.stdout)
 		assert.NotContains(t, o.report(), "REGRESSION: not comparable")
-		if tt.want == analysis.GateRegression { // the figure is a bound if nothing has completed
+		if tt.want == judge.GateRegression { // the figure is a bound if nothing has completed
 			assert.Equal(t, strings.HasPrefix(tt.flags, "-d 1s"), strings.Contains(o.report(), " or worse"), o.stdout)
 		}
 	}
@@ -118,7 +118,7 @@ func TestSlowBuildsOfAGateGetTheSameDurations(t *testing.T) {
 func TestBurstsAreNotDrift(t *testing.T) {
 	truth := slowPuts(290*time.Millisecond, 2600*time.Millisecond)
 	o := runCommand(t, truth, 1, twoBuilds+" --slices off")
-	assert.Equal(t, analysis.KeepBaseline, o.results[0].Results[0].Kind, o.stdout)
+	assert.Equal(t, judge.KeepBaseline, o.results[0].Results[0].Kind, o.stdout)
 	assert.False(t, o.results[0].Warnings.Has(results.WarnDrift), o.stdout)
 }
 

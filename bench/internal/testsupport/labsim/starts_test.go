@@ -16,7 +16,7 @@ func TestFailedStartIsReported(t *testing.T) {
 	for truth.FailedStart = 1; truth.FailedStart <= 3; truth.FailedStart++ { // both builds, and the A/A control
 		o := runCommand(t, truth, 1, twoBuilds)
 		assert.Regexp(t, "the trial failed: target sim: it broke", o.report())
-		assert.InDelta(t, 0.8, o.results[0].Results[0].Comparisons[0].Ratio.Center, 0.015, o.stdout)
+		assert.InDelta(t, 0.8, o.results[0].Results[0].Comparisons()[0].Ratio.Center, 0.015, o.stdout)
 	}
 }
 

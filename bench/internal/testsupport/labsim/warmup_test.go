@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/judge"
 	"raftlab/internal/testutil"
 )
 
@@ -36,7 +36,7 @@ func TestEachVariantIsWarm(t *testing.T) {
 			Throughput: 100, Deterministic: true, Effects: map[string]float64{cold: math.Log(1.25)},
 			Cold: cold, ColdSlowdown: slowFor(5*time.Second, 3.75),
 		}, 1, twoBuilds+" --warmup 5s")
-		ratio := o.results[0].Results[0].Comparisons[0].Ratio
+		ratio := o.results[0].Results[0].Comparisons()[0].Ratio
 		assert.InDelta(t, want, ratio.Center, 0.02, o.stdout)
 		assert.InDelta(t, ratio.Lo, ratio.Hi, 0.02, "a repetition was cold:\n%s", o.stdout)
 	}
@@ -46,7 +46,7 @@ func TestEachVariantIsWarm(t *testing.T) {
 func TestEachBuildOfAGateIsWarm(t *testing.T) {
 	s := groundTruth{Throughput: 100, Deterministic: true, Cold: "build=new", ColdSlowdown: slowFor(5*time.Second, 1.15)}
 	o := runCommand(t, s, 1, twoBuilds+" --max-regression 5% --repetitions 8 --warmup 5s")
-	assert.Equal(t, analysis.GatePassed, o.results[0].Gate, o.stdout)
+	assert.Equal(t, judge.GatePassed, o.results[0].Gate, o.stdout)
 }
 
 // A variant that never reaches a steady state is not compared, and the report says why.
@@ -64,7 +64,7 @@ func TestColdVariantIsNotCompared(t *testing.T) {
 		require.Regexp(t, c.says, o.report())
 		assert.Equal(t, c.code, o.code, o.stdout)
 		assert.NotContains(t, o.stdout, "--repetitions", "more repetitions would not help")
-		assert.False(t, o.results[0].Results[0].Comparisons[0].Ratio.HasInterval(), o.stdout)
+		assert.False(t, o.results[0].Results[0].Comparisons()[0].Ratio.HasInterval(), o.stdout)
 	}
 }
 

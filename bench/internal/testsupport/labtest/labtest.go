@@ -24,6 +24,8 @@ type Lab struct {
 	// 1000 ops/s. Complete may sleep to make it take longer.
 	Complete func(j lab.Job, t *results.Trial)
 
+	// Dir is the directory of the run.
+	Dir string
 	// Batches are the batches that have been measured.
 	Batches []lab.Batch
 	// Notices and Progress are what the user has been shown.
@@ -60,7 +62,8 @@ func NewRunner(t *testing.T, s study.Study, source string) *study.Runner {
 // Run runs a study to its end, and fails the test if it returns an error.
 func (l *Lab) Run(t *testing.T, runner *study.Runner) {
 	t.Helper()
-	dir, err := results.CreateRunDir(t.TempDir())
+	l.Dir = t.TempDir()
+	dir, err := results.CreateRunDir(l.Dir)
 	require.NoError(t, err)
 	synctest.Test(t, func(t *testing.T) { require.NoError(t, runner.Simulate(t.Context(), l, dir, l)) })
 }

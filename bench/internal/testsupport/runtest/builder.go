@@ -178,5 +178,5 @@ func Save(t *testing.T, path string, run *results.Run) {
 	dir, err := results.CreateRunDir(path)
 	require.NoError(t, err)
 	defer dir.Close()
-	require.NoError(t, dir.WriteRun(run))
+	require.NoError(t, dir.WriteRun(Planned(run)))
 }

@@ -38,13 +38,12 @@ func Scaled(factor float64, values []float64) []float64 {
 }
 
 // Variant returns a measured variant whose Params come from its name, such as "a=1/b=2".
-func Variant(id, name, baselineID string) results.Variant {
+func Variant(id, name string) results.Variant {
 	v := results.Variant{
-		ID:         id,
-		Name:       name,
-		Role:       results.RoleMeasured,
-		BaselineID: baselineID,
-		Params:     map[string]string{},
+		ID:     id,
+		Name:   name,
+		Role:   results.RoleMeasured,
+		Params: map[string]string{},
 	}
 	for setting := range strings.SplitSeq(name, "/") {
 		if key, value, ok := strings.Cut(setting, "="); ok {
@@ -56,7 +55,7 @@ func Variant(id, name, baselineID string) results.Variant {
 
 // Baseline is like Variant for a baseline.
 func Baseline(id, name string) results.Variant {
-	v := Variant(id, name, "")
+	v := Variant(id, name)
 	v.Baseline = true
 	return v
 }
@@ -117,7 +116,7 @@ func Of(byName Throughputs) *results.Run {
 	var variants []results.Variant
 	byID := Throughputs{}
 	for i, name := range slices.Sorted(maps.Keys(byName)) {
-		v := Variant(fmt.Sprintf("v%02d", i+1), name, "")
+		v := Variant(fmt.Sprintf("v%02d", i+1), name)
 		v.Config = map[string]string{"value-size": "256"}
 		variants = append(variants, v)
 		byID[v.ID] = byName[name]
@@ -131,9 +130,6 @@ func Of(byName Throughputs) *results.Run {
 func Comparison(byName Throughputs) *results.Run {
 	run := Of(byName)
 	run.Variants[0].Baseline = true
-	for i := 1; i < len(run.Variants); i++ {
-		run.Variants[i].BaselineID = "v01"
-	}
 	return run
 }
 
@@ -148,9 +144,6 @@ func TwoBuilds(before, after *results.Run) *results.Run {
 			v.Params = maps.Clone(v.Params)
 			v.Params[results.ServerBinKey] = build
 			v.Baseline = build == "old"
-			if !v.Baseline {
-				v.BaselineID = v.ID + "-old"
-			}
 			v.ID += "-" + build
 			run.Variants = append(run.Variants, v)
 		}
@@ -215,5 +208,9 @@ func EditTrials(run *results.Run, id string, edit func(*results.Trial)) *results
 // WithMetric sets the primary metric of a run, and returns the run.
 func WithMetric(metric string, run *results.Run) *results.Run {
 	run.Experiment.Metric = metric
+	for i := range run.Design.Groups {
+		run.Design.Groups[i].Goal.Metric = metric
+		run.Design.Groups[i].Goal.WeighsSideEffects = false
+	}
 	return run
 }

@@ -5,6 +5,7 @@ import (
 	"math"
 	"strings"
 
+	"raftlab/bench/internal/design"
 	"raftlab/bench/internal/results"
 )
 
@@ -25,7 +26,6 @@ func Topologies() *results.Run {
 		{clients: 16, inProcess: 420000, grpc: 14500},
 		{clients: 256, inProcess: 730000, grpc: 21800},
 	}
-	baselineIDs := map[string]string{}
 	for i, topology := range []string{"in-process", "in-process-grpc", "multi-process"} {
 		isBaseline := i == 0
 		for _, op := range []string{"put", "get"} {
@@ -39,19 +39,12 @@ func Topologies() *results.Run {
 				}
 				clients := fmt.Sprint("clients=", load.clients)
 				v := b.AddMeasured(opsPerS, load.clients/opsPerS*1e9, "topology="+topology, "calls=unary", "op="+op, clients)
-				if isBaseline {
-					v.Baseline = true
-					baselineIDs[op+clients] = v.ID
-				} else {
-					v.BaselineID = baselineIDs[op+clients]
-				}
+				v.Baseline = isBaseline
 			}
 		}
 	}
-	batched := b.AddMeasured(267e3, 3.2e6, "topology=multi-process", "calls=batched", "op=put", "clients=16")
-	batched.BaselineID = "v02"
-	control := b.AddVariant(results.RoleAA, 10000, 1.6e6, "topology=multi-process", "calls=unary", "op=put", "clients=16")
-	control.BaselineID = "v14"
+	b.AddMeasured(267e3, 3.2e6, "topology=multi-process", "calls=batched", "op=put", "clients=16")
+	b.AddVariant(results.RoleAA, 10000, 1.6e6, "topology=multi-process", "calls=unary", "op=put", "clients=16")
 
 	b.AddTrials()
 	b.Run.Warnings = results.Warnings{
@@ -87,18 +80,16 @@ func Chunking() *results.Run {
 		}
 		baseline := add(1, "chunking=raft chunk-size=1MiB")
 		baseline.Baseline = true
-		id := baseline.ID
-		add(0.97, "chunking=none").BaselineID = id
-		add(0.9, "chunking=count chunk-size=1MiB chunk-count=2").BaselineID = id
-		add(0.93, "chunking=reactive").BaselineID = id
-		add(1.02, "chunking=bounded chunk-size=1MiB").BaselineID = id
-		add(1.1, "chunking=bounded chunk-size=4MiB").BaselineID = id
-		add(0.82, "chunking=fragment chunk-size=64KiB").BaselineID = id
-		add(1.04, "chunking=fragment chunk-size=256KiB").BaselineID = id
-		add(1.12, "chunking=fragment chunk-size=1MiB").BaselineID = id
+		add(0.97, "chunking=none")
+		add(0.9, "chunking=count chunk-size=1MiB chunk-count=2")
+		add(0.93, "chunking=reactive")
+		add(1.02, "chunking=bounded chunk-size=1MiB")
+		add(1.1, "chunking=bounded chunk-size=4MiB")
+		add(0.82, "chunking=fragment chunk-size=64KiB")
+		add(1.04, "chunking=fragment chunk-size=256KiB")
+		add(1.12, "chunking=fragment chunk-size=1MiB")
 		control := add(1, "chunking=raft chunk-size=1MiB")
 		control.Role = results.RoleAA
-		control.BaselineID = id
 	}
 
 	b.AddTrials()
@@ -122,7 +113,6 @@ func Stores() *results.Run {
 		Name:        "stores",
 		Question:    "How does raftkv's throughput compare with that of other stores?",
 		Axes:        []string{"target", "calls", "op", "clients"},
-		GroupBy:     []string{"op", "clients"},
 		Metric:      "ops/s",
 		Repetitions: 4,
 		DurationS:   0.8,
@@ -140,14 +130,13 @@ func Stores() *results.Run {
 		}
 		baseline := add(1, "target=raftkv calls=unary")
 		baseline.Baseline = true
-		id := baseline.ID
-		add(2.3, "target=raftkv calls=batched").BaselineID = id
-		add(0.76, "target=nats").BaselineID = id
-		add(0.98, "target=hashicorp").BaselineID = id
-		add(0.34, "target=etcd").BaselineID = id
+		add(2.3, "target=raftkv calls=batched")
+		add(0.76, "target=nats")
+		add(0.98, "target=hashicorp")
+		add(0.34, "target=etcd")
 	}
 	b.AddTrials()
-	return b.Run
+	return Plan(b.Run, design.Question{GroupBy: []string{"op", "clients"}})
 }
 
 // Failover resembles the failover experiment.
@@ -156,7 +145,6 @@ func Failover() *results.Run {
 		Name:        "failover",
 		Question:    "How long is the downtime when the leader fails?",
 		Axes:        []string{"events", "storage", "election-ticks"},
-		GroupBy:     []string{"events"},
 		Metric:      results.MetricDowntime,
 		Repetitions: 4,
 		DurationS:   2,
@@ -164,7 +152,7 @@ func Failover() *results.Run {
 	const kill = "events=kill leader at 500ms; restart killed at 1500ms"
 	b.AddMeasured(500, 4e5, "events=none", "storage=wal", "election-ticks=50")
 	b.AddMeasured(500, 4e5, kill, "storage=wal", "election-ticks=50").Baseline = true
-	b.AddMeasured(500, 4e5, kill, "storage=wal", "election-ticks=15").BaselineID = "v02"
+	b.AddMeasured(500, 4e5, kill, "storage=wal", "election-ticks=15")
 	for _, v := range b.Run.Variants {
 		v.Config["tick"] = "20ms"
 	}
@@ -177,7 +165,7 @@ func Failover() *results.Run {
 		t.DowntimeNs = downtimeNs[t.Variant] + int64(t.Repetition)*1e6
 		t.LeaderlessNs = leaderlessNs[t.Variant]
 	}
-	return b.Run
+	return Plan(b.Run, design.Question{GroupBy: []string{"events"}, IsDescriptive: true})
 }
 
 // Quick resembles the quick experiment: several loads and two call modes.
@@ -194,13 +182,15 @@ func Quick() *results.Run {
 	addLoad := func(op string, opsPerS float64) {
 		unary := b.AddMeasured(opsPerS, 256e9/opsPerS, "op="+op, "calls=unary", "clients=256")
 		unary.Baseline = true
-		id := unary.ID
-		b.AddMeasured(2.55*opsPerS, 1e11/opsPerS, "op="+op, "calls=batched", "clients=256").BaselineID = id
+		b.AddMeasured(2.55*opsPerS, 1e11/opsPerS, "op="+op, "calls=batched", "clients=256")
 	}
 	addLoad("put", 50e3)
 	addLoad("get", 63e3)
 	b.AddTrials()
-	return b.Run
+	return Plan(b.Run, design.Question{
+		IsDescriptive: true,
+		Pairs:         []design.Pair{{Axis: "calls", From: results.CallsUnary, To: results.CallsBatched}},
+	})
 }
 
 // Settings changes three settings, one at a time, over eight repetitions.
@@ -229,9 +219,6 @@ func Settings() *results.Run {
 			Params:   change.params,
 			Config:   map[string]string{"value-size": "256", "clients": "64", "batching": "greedy"},
 		}
-		if i > 0 {
-			v.BaselineID = "v01"
-		}
 		run.Variants = append(run.Variants, v)
 		for repetition := range run.Experiment.Repetitions {
 			opsPerS := change.opsPerS * (1 + 0.01*math.Sin(float64(7*i+repetition)))
@@ -259,11 +246,11 @@ func ChunkSizes(others ...string) *results.Run {
 		DurationS:   2,
 	})
 	b.AddMeasured(60, 30e6, "chunk-size=1MiB").Baseline = true
-	b.AddMeasured(15, 120e6, "chunk-size=4KiB").BaselineID = "v01"
-	b.AddMeasured(60, 30e6, "chunk-size=256KiB").BaselineID = "v01"
-	b.AddMeasured(45, 40e6, "chunk-size=16KiB").BaselineID = "v01"
+	b.AddMeasured(15, 120e6, "chunk-size=4KiB")
+	b.AddMeasured(60, 30e6, "chunk-size=256KiB")
+	b.AddMeasured(45, 40e6, "chunk-size=16KiB")
 	for _, setting := range others {
-		b.AddMeasured(30, 60e6, setting).BaselineID = "v01"
+		b.AddMeasured(30, 60e6, setting)
 	}
 	for _, v := range b.Run.Variants {
 		v.Config["value-size"] = "4MiB"

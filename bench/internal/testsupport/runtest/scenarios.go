@@ -33,7 +33,7 @@ func WithSizes(metric string) *results.Run {
 // by the given fraction over ten intervals, and the noise of adjacent intervals is correlated.
 func Drifting(drift map[string]float64, rate string) *results.Run {
 	random := rand.New(rand.NewPCG(1, 2)) //nolint:gosec // reproducible test data
-	run := &results.Run{Variants: []results.Variant{Variant("v01", "a=1", ""), Variant("v02", "a=2", "v01")}}
+	run := New([]results.Variant{Variant("v01", "a=1"), Variant("v02", "a=2")}, nil)
 	for i := range run.Variants {
 		v := &run.Variants[i]
 		v.Config = map[string]string{"rate": rate}
@@ -62,7 +62,7 @@ func Drifting(drift map[string]float64, rate string) *results.Run {
 func Timeouts(errorRates []float64) *results.Run {
 	variants := []results.Variant{
 		Baseline("v01", "attempt-timeout=0s"),
-		Variant("v02", "attempt-timeout=5ms", "v01"),
+		Variant("v02", "attempt-timeout=5ms"),
 	}
 	for i := range variants {
 		variants[i].Config = map[string]string{"rate": "5000"}
@@ -141,8 +141,8 @@ func Downtime(d time.Duration, censored bool) *results.Run {
 // Doubtful returns a run with four kinds of warnings.
 func Doubtful() *results.Run {
 	run := New([]results.Variant{
-		Variant("v01", "a=1", ""),
-		WithRole(results.RoleAA, Variant("v02", "a=1/arm=aa", "v01")),
+		Variant("v01", "a=1"),
+		WithRole(results.RoleAA, Variant("v02", "a=1")),
 	}, Throughputs{
 		"v01": {100, 101, 99, 100, 100},
 		"v02": {120, 121, 119, 120, math.NaN()},
@@ -170,9 +170,8 @@ func BothLoops() *results.Run {
 	} {
 		baseline := b.AddMeasured(10e3, 1e6, load.rate, "batching=greedy")
 		baseline.Baseline = true
-		id := baseline.ID
-		b.AddMeasured(load.lingerOpsPerS, load.lingerP50Ns, load.rate, "batching=linger").BaselineID = id
-		b.AddVariant(results.RoleAA, 10e3, 1e6, load.rate, "batching=greedy").BaselineID = id
+		b.AddMeasured(load.lingerOpsPerS, load.lingerP50Ns, load.rate, "batching=linger")
+		b.AddVariant(results.RoleAA, 10e3, 1e6, load.rate, "batching=greedy")
 	}
 	b.AddTrials()
 	return b.Run
@@ -184,7 +183,6 @@ func WithControl(run *results.Run, baselineID string, opsPerS []float64) *result
 	control.ID += "-aa"
 	control.Role = results.RoleAA
 	control.Baseline = false
-	control.BaselineID = baselineID
 	run.Variants = append(run.Variants, control)
 	run.Trials = append(run.Trials, New([]results.Variant{control}, Throughputs{control.ID: opsPerS}).Trials...)
 	return run

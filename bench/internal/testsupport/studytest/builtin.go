@@ -29,12 +29,11 @@ func Simulate(t *testing.T, e *experiment.Experiment, seed uint64) *results.Run 
 	t.Helper()
 	matrix, err := experiment.Expand(e)
 	require.NoError(t, err)
-	run := &results.Run{Experiment: results.ExperimentInfo{
+	run := &results.Run{Design: matrix.Design, Experiment: results.ExperimentInfo{
 		Name:        e.Name,
 		Question:    e.Question,
 		Axes:        matrix.Axes,
 		BuiltIn:     study.NewRun(e, matrix).Experiment.BuiltIn,
-		GroupBy:     e.GroupBy,
 		Metric:      e.Metric,
 		Repetitions: e.Measure.Repetitions,
 	}}
@@ -46,7 +45,7 @@ func Simulate(t *testing.T, e *experiment.Experiment, seed uint64) *results.Run 
 		run.Variants = append(run.Variants, v)
 		level := 1000 + 1000*random.Float64()
 		if v.Role == results.RoleAA {
-			level = levels[v.BaselineID]
+			level = levels[matrix.Design.GroupOf(v.ID).Control.Original]
 		}
 		levels[v.ID] = level
 		for repetition := 1; repetition <= e.Measure.Repetitions; repetition++ {

@@ -17,14 +17,17 @@ import (
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/testsupport/golden"
+	"raftlab/bench/internal/testsupport/runtest"
 )
+
+// Report returns the report of a run that exists only in memory; see [runtest.Planned].
+func Report(run *results.Run) *report.Report { return all.NewReport("", runtest.Planned(run)) }
 
 // Wording returns the sentences of a run's results.json, one per line: the conclusions, the further
 // conclusions and explanations of single results, the failures and the warnings.
 func Wording(t *testing.T, run *results.Run) string {
 	t.Helper()
-	r := &report.Report{Run: run}
-	all.Analyze(r)
+	r := Report(run)
 	var encoded bytes.Buffer
 	require.NoError(t, report.WriteJSON(&encoded, []*report.Report{r}))
 	var decoded struct {
@@ -69,8 +72,7 @@ func CheckWording(t *testing.T, runs map[string]*results.Run) {
 
 // leadingStats returns the large numbers of a run's page, one per line.
 func leadingStats(run *results.Run) string {
-	r := &report.Report{Run: run}
-	all.Analyze(r)
+	r := Report(run)
 	stats, _ := doc.First[doc.Stats](report.Sections(r)...)
 	var text strings.Builder
 	for _, s := range stats.Shown() {

@@ -1,4 +1,4 @@
-package analysis_test
+package judge_test
 
 import (
 	"fmt"
@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/testsupport/runtest"
 	"raftlab/internal/testutil"
@@ -46,7 +47,6 @@ func TestAdviceWeighsTheTail(t *testing.T) {
 func TestTailsThatDoNotCount(t *testing.T) {
 	for name, edit := range map[string]func(*results.Run){
 		"a chosen metric": func(run *results.Run) { run.Experiment.Metric = results.MetricThroughput },
-		"a gate":          func(run *results.Run) { run.Experiment.MaxRegression = 0.05 },
 		"unequal loads": func(run *results.Run) {
 			run.Variants[0].Config["clients"] = "2"
 			run.Variants[1].Config["clients"] = "16"
@@ -71,7 +71,7 @@ func TestTailOfOneOperationType(t *testing.T) {
 		t.Response["small"] = results.Latency{Count: 990, MeanNs: 1e6, P99Ns: 5e6}
 	})
 	if assert.Equal(t, "keep: a=1 good, a=2 avoid", describeAdvice(run)) {
-		assert.Equal(t, "small-p99-latency-ns", firstResult(run).Advice.Avoid[0].Evidence.Metric)
+		assert.Equal(t, "small-p99-latency-ns", runtest.FirstResult(run).With(judge.Avoid)[0].Defeat.Metric)
 	}
 }
 
@@ -99,10 +99,10 @@ func TestNoisyTailsChangeNothing(t *testing.T) {
 				}
 			}
 			run := runtest.Curve(seed, 0.02, speeds)
-			before := firstResult(run)
-			after := firstResult(runtest.WithTails(run, tails...))
-			assert.Equal(t, before.Comparisons[0].Ratio, after.Comparisons[0].Ratio)
-			if len(after.Advice.Good) != len(before.Advice.Good) {
+			before := runtest.FirstResult(run)
+			after := runtest.FirstResult(runtest.WithTails(run, tails...))
+			assert.Equal(t, before.Comparisons()[0].Ratio, after.Comparisons()[0].Ratio)
+			if len(after.With(judge.Use)) != len(before.With(judge.Use)) {
 				changed++
 			}
 		}

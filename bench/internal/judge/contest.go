@@ -1,13 +1,14 @@
-package analysis
+package judge
 
 import (
 	"cmp"
 	"slices"
 
+	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/stats"
 )
 
-// This file is the only place that decides which variants to use and which to avoid. Its one margin
+// These are the rules that decide which variants to use and which to avoid. Their one margin
 // is [stats.EquivalenceMargin]. A variant is judged against each of the others, so the presence of a
 // second winner does not change what is said about a clear loser, and neither does the choice of the
 // baseline.
@@ -20,10 +21,10 @@ import (
 type contest struct {
 	// ids are the variants. If several are equally good, the first is preferred.
 	ids      []string
-	baseline string              // it need not be among ids
-	samples  map[string]*Samples // by ID
+	baseline string // it need not be among ids
+	nameOf   func(id string) string
 	// comparisons has one entry for each two variants, in either order.
-	comparisons map[pair]Comparison
+	comparisons map[pair]analysis.Comparison
 	// hiddenCosts is set if the first variant gives up something against the second that their
 	// comparison does not show, such as durability.
 	hiddenCosts map[pair]bool
@@ -35,20 +36,9 @@ type contest struct {
 // pair holds the ID of a variant, and that of the variant that it is compared with.
 type pair [2]string
 
-// newContest returns a contest that has no comparisons yet.
-func (a *Analyzer) newContest(baseline string, ids []string) *contest {
-	return &contest{
-		ids:         ids,
-		baseline:    baseline,
-		samples:     a.samples,
-		comparisons: map[pair]Comparison{},
-		hiddenCosts: map[pair]bool{},
-	}
-}
-
-// judge sorts the variants of a contest, and returns the one to examine first. That is a good one
+// judge returns the judgment of each variant by its ID, and the one to examine first. That is one to use
 // if there is any.
-func (c *contest) judge() (advice Advice, best string) {
+func (c *contest) judge() (judgments map[string]Judgment, best string) {
 	unbeaten := c.survivors()
 	// If a variant beats the baseline at no cost, a faster one that slows some operation type down, or
 	// has a longer tail, does not stand in its way.
@@ -60,39 +50,32 @@ func (c *contest) judge() (advice Advice, best string) {
 		rivals = slices.DeleteFunc(rivals, hasCost)
 	}
 
-	judgments := map[string]Judgment{}
+	judgments = map[string]Judgment{}
 	var good []string
 	for _, id := range unbeaten {
-		j := c.doubt(id, rivals)
-		if !slices.Contains(rivals, id) {
-			j = Judgment{Variant: id, Reason: ReasonTradeOff}
+		judgments[id] = undecided(ReasonTradeOff)
+		if slices.Contains(rivals, id) {
+			judgments[id] = c.doubt(id, rivals)
 		}
-		judgments[id] = j
-		if j.Reason == "" {
+		if judgments[id].Advice == Use {
 			good = append(good, id)
 		}
 	}
 	best = cmp.Or(c.leader(good), c.leader(rivals), c.leader(c.ids))
 
+	opponents := slices.Concat([]string{best}, unbeaten, c.ids)
 	for _, id := range c.ids {
-		j, isUnbeaten := judgments[id]
-		j.Evidence = c.evidence(id, best)
-		if j.Reason == ReasonTradeOff {
-			j.Gain, j.Loss = c.tradeOff(id, slices.Concat([]string{best}, unbeaten, c.ids))
-		}
-		switch {
+		switch j, isUnbeaten := judgments[id]; {
+		case !isUnbeaten && slices.Contains(unbeaten, c.baseline): // the tables have that comparison
+			judgments[id] = c.defeat(id, append([]string{c.baseline}, opponents...))
 		case !isUnbeaten:
-			advice.Avoid = append(advice.Avoid, c.defeat(id, slices.Concat([]string{best}, unbeaten, c.ids)))
-		case j.Reason != "":
-			advice.Undecided = append(advice.Undecided, j)
-		case id == best:
-			advice.Good = slices.Insert(advice.Good, 0, j)
-		default:
-			advice.Good = append(advice.Good, j)
+			judgments[id] = c.defeat(id, opponents)
+		case j.Reason == ReasonTradeOff:
+			j.Gain, j.Loss = c.tradeOff(id, opponents)
+			judgments[id] = j
 		}
 	}
-	slices.SortStableFunc(advice.Avoid, func(j, k Judgment) int { return orderComparisons(*j.Evidence, *k.Evidence) })
-	return advice, best
+	return judgments, best
 }
 
 // survivors returns the variants that are not to be avoided. With several metrics, a variant can lose
@@ -110,12 +93,12 @@ func (c *contest) survivors() []string {
 
 // between returns the comparison of two variants, with the first as its numerator. It is zero for
 // a variant and itself.
-func (c *contest) between(id, other string) Comparison {
+func (c *contest) between(id, other string) analysis.Comparison {
 	if comparison, ok := c.comparisons[pair{id, other}]; ok || id == other {
 		return comparison
 	}
 	comparison := c.comparisons[pair{other, id}]
-	return comparison.inverse(c.samples[id].Name)
+	return comparison.Inverse(c.nameOf(id))
 }
 
 // isBeaten reports whether a variant is clearly worse than another in some metric, and better in
@@ -123,9 +106,8 @@ func (c *contest) between(id, other string) Comparison {
 // make up for it.
 func (c *contest) isBeaten(id, other string) bool {
 	comparison := c.between(id, other)
-	gainsLittle := comparison.Ratio.HasInterval() &&
-		maxPossibleGain(comparison.Metric, comparison.Ratio) <= stats.EquivalenceMargin
-	isWorse := comparison.clearLoss() != nil && (comparison.Verdict != stats.Inconclusive || gainsLittle)
+	gainsLittle := comparison.Ratio.HasInterval() && comparison.MaxPossibleGain() <= stats.EquivalenceMargin
+	isWorse := comparison.ClearLoss() != nil && (comparison.Verdict != stats.Inconclusive || gainsLittle)
 	return isWorse && !c.gains(id, other) && !c.mayAllBeEqual()
 }
 
@@ -133,7 +115,7 @@ func (c *contest) isBeaten(id, other string) bool {
 // significantly from it. The other pairs then prove nothing, as in Fisher's protected test: with
 // them, noise would get a second chance to yield a loser.
 func (c *contest) mayAllBeEqual() bool {
-	isSignificant := func(c Comparison) bool { return c.Ratio.Significant() }
+	isSignificant := func(c analysis.Comparison) bool { return c.Ratio.Significant() }
 	differs := func(id string) bool {
 		comparison := c.between(id, c.baseline)
 		return comparison.Significant() || slices.ContainsFunc(comparison.Secondary(), isSignificant)
@@ -144,7 +126,7 @@ func (c *contest) mayAllBeEqual() bool {
 // loses reports whether a variant gives up anything that matters against another.
 func (c *contest) loses(id, other string) bool {
 	comparison := c.between(id, other)
-	return comparison.clearLoss() != nil || c.hiddenCosts[pair{id, other}]
+	return comparison.ClearLoss() != nil || c.hiddenCosts[pair{id, other}]
 }
 
 // gains reports whether a variant is ahead of another in anything that may matter.
@@ -158,27 +140,27 @@ func (c *contest) trades(id, other string) bool {
 	return c.loses(id, other) && c.gains(id, other) || c.loses(other, id) && c.gains(other, id)
 }
 
-// doubt returns the judgment of a variant that nothing beats. It has no reason if the variant is good.
+// doubt returns the judgment of a variant that nothing beats. It is to be used unless a rival casts doubt on it.
 func (c *contest) doubt(id string, rivals []string) Judgment {
-	j := Judgment{Variant: id}
+	var reason Reason
 	for _, rival := range rivals {
 		comparison := c.between(id, rival)
 		switch {
 		case rival == id:
 		case comparison.Warning != nil:
-			return Judgment{Variant: id, Reason: ReasonNotComparable, Warning: comparison.Warning}
+			return Judgment{Advice: Undecided, Reason: ReasonNotComparable, Warning: comparison.Warning}
 		case comparison.Problem == nil && !comparison.HasEvidence():
-			return Judgment{Variant: id, Reason: ReasonFewRepetitions}
+			return undecided(ReasonFewRepetitions)
 		case c.trades(id, rival):
-			j.Reason = ReasonTradeOff
+			reason = ReasonTradeOff
 		case c.loses(id, rival), !c.keepsUp(id, rival):
-			j.Reason = cmp.Or(j.Reason, ReasonImprecise)
+			reason = cmp.Or(reason, ReasonImprecise)
 		}
 	}
-	if c.hasUnknownRival {
-		j.Reason = cmp.Or(j.Reason, ReasonRivalUnknown)
+	if reason != "" || c.hasUnknownRival {
+		return undecided(cmp.Or(reason, ReasonRivalUnknown))
 	}
-	return j
+	return Judgment{Advice: Use}
 }
 
 // keepsUp reports whether a variant is known to be at most the margin behind a rival, as in Hsu's
@@ -193,7 +175,7 @@ func (c *contest) keepsUp(id, rival string) bool {
 		return false
 	case comparison.Verdict == stats.Inconclusive && (id == c.baseline || rival == c.baseline):
 		return false
-	case Direction(comparison.Metric) == stats.HigherIsBetter:
+	case analysis.Direction(comparison.Metric) == stats.HigherIsBetter:
 		return comparison.Ratio.Lo >= 1-stats.EquivalenceMargin
 	}
 	return comparison.Ratio.Hi <= 1+stats.EquivalenceMargin
@@ -210,18 +192,20 @@ func (c *contest) leader(ids []string) string {
 	return ""
 }
 
-// defeat returns the judgment of a variant that is beaten. Its evidence is against the first of the
-// candidates that beats it.
-func (c *contest) defeat(id string, candidates []string) Judgment {
-	winner := candidates[slices.IndexFunc(candidates, func(other string) bool { return c.isBeaten(id, other) })]
+// defeat returns the judgment of a variant that is beaten. It names the first of the opponents that beats it.
+func (c *contest) defeat(id string, opponents []string) Judgment {
+	winner := opponents[slices.IndexFunc(opponents, func(other string) bool { return c.isBeaten(id, other) })]
 	comparison := c.between(id, winner)
-	evidence := c.evidence(id, winner).By(comparison.clearLoss().Metric)
-	return Judgment{Variant: id, Reason: ReasonBeaten, Evidence: evidence}
+	metric := comparison.ClearLoss().Metric
+	if id == c.baseline {
+		comparison = c.between(winner, id)
+	}
+	return Judgment{Advice: Avoid, Defeat: comparison.By(metric)}
 }
 
 // tradeOff returns what a variant gains and loses against the first of the candidates that it trades
 // with. It returns nil if any of them differs from it in something that was not measured.
-func (c *contest) tradeOff(id string, candidates []string) (gain, loss *Comparison) {
+func (c *contest) tradeOff(id string, candidates []string) (gain, loss *analysis.Comparison) {
 	i := slices.IndexFunc(candidates, func(other string) bool { return c.trades(id, other) })
 	hidesCost := func(other string) bool { return c.hiddenCosts[pair{id, other}] || c.hiddenCosts[pair{other, id}] }
 	if i < 0 || slices.ContainsFunc(candidates, hidesCost) {
@@ -230,34 +214,5 @@ func (c *contest) tradeOff(id string, candidates []string) (gain, loss *Comparis
 	comparison := c.between(id, candidates[i])
 	reverse := c.between(candidates[i], id)
 	// A side that has no clear loss is behind in the primary metric; see gains.
-	return comparison.By(cmp.Or(reverse.clearLoss(), &reverse).Metric), cmp.Or(comparison.clearLoss(), &comparison)
-}
-
-// evidence returns the comparison of two variants as [Judgment.Evidence] has it.
-func (c *contest) evidence(id, other string) *Comparison {
-	if id == c.baseline {
-		id, other = other, id
-	}
-	if comparison := c.between(id, other); comparison.HasEvidence() {
-		return &comparison
-	}
-	return nil
-}
-
-// kindOf returns the kind of a result that has the given advice and compares alternatives.
-func kindOf(advice *Advice, declaredBaseline string) ResultKind {
-	isUnknown := len(advice.UndecidedFor(ReasonFewRepetitions, ReasonNotComparable)) > 0
-	switch {
-	case len(advice.Good) == 1 && advice.IsGood(declaredBaseline):
-		return KeepBaseline
-	case len(advice.Good) > 0:
-		return UseGood
-	case len(advice.UndecidedFor(ReasonTradeOff)) > 0 && !isUnknown:
-		return TradeOff
-	case len(advice.Avoid) > 0:
-		return AvoidLosers
-	case len(advice.Undecided) > 0 && len(advice.UndecidedFor(ReasonUnexercised)) == len(advice.Undecided):
-		return NotExercised
-	}
-	return Inconclusive
+	return comparison.By(cmp.Or(reverse.ClearLoss(), &reverse).Metric), cmp.Or(comparison.ClearLoss(), &comparison)
 }

@@ -1,4 +1,4 @@
-package analysis_test
+package judge_test
 
 import (
 	"fmt"
@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/testsupport/runtest"
 	"raftlab/internal/testutil"
@@ -18,9 +18,9 @@ import (
 
 // describeAdvice returns the kind of a run's first result, followed by each variant that it judges.
 func describeAdvice(run *results.Run) string {
-	result := firstResult(run)
+	result := runtest.FirstResult(run)
 	parts := []string{string(result.Kind) + ":"}
-	add := func(list string, judgments []analysis.Judgment) {
+	add := func(list string, judgments []judge.Row) {
 		for _, j := range judgments {
 			label := list
 			if list == "undecided" {
@@ -29,10 +29,10 @@ func describeAdvice(run *results.Run) string {
 			parts = append(parts, run.Variant(j.Variant).Name+" "+label+",")
 		}
 	}
-	add("good", result.Advice.Good)
-	add("avoid", result.Advice.Avoid)
-	add("undecided", result.Advice.Undecided)
-	add("failed", result.Advice.Failed)
+	add("good", result.With(judge.Use))
+	add("avoid", result.With(judge.Avoid))
+	add("undecided", result.With(judge.Undecided))
+	add("failed", result.With(judge.Failed))
 	return strings.TrimSuffix(strings.Join(parts, " "), ",")
 }
 
@@ -177,21 +177,22 @@ func TestAdvice(t *testing.T) {
 
 // The reason to avoid a variant is the metric in which it loses, and the comparison that the tables
 // show.
-func TestEvidence(t *testing.T) {
-	result := firstResult(runtest.Comparison(runtest.Throughputs{"a=1": times(1), "a=2": times(4), "a=3": times(2)}))
-	require.Len(t, result.Advice.Avoid, 2)
-	assert.Contains(t, result.Comparisons, *result.Advice.Avoid[0].Evidence)
-	assert.Equal(t, "v02", result.Advice.Avoid[1].Evidence.Baseline)
-	assert.InDelta(t, 0.5, result.Advice.Avoid[1].Evidence.Ratio.Center, 1e-9)
+func TestDefeat(t *testing.T) {
+	run := runtest.Comparison(runtest.Throughputs{"a=1": times(1), "a=2": times(4), "a=3": times(2)})
+	result := runtest.FirstResult(run)
+	require.Len(t, result.With(judge.Avoid), 2)
+	assert.Contains(t, result.Comparisons(), *result.With(judge.Avoid)[0].Defeat)
+	assert.Equal(t, "v02", result.With(judge.Avoid)[1].Defeat.Baseline)
+	assert.InDelta(t, 0.5, result.With(judge.Avoid)[1].Defeat.Ratio.Center, 1e-9)
 
-	result = firstResult(withSmallLatencies(equalPair(), 1, 10))
-	assert.Equal(t, "small-mean-latency-ns", result.Advice.Avoid[0].Evidence.Metric)
+	result = runtest.FirstResult(withSmallLatencies(equalPair(), 1, 10))
+	assert.Equal(t, "small-mean-latency-ns", result.With(judge.Avoid)[0].Defeat.Metric)
 }
 
 // The data choose which two of four variants are compared, so the interval must hold for all six pairs.
 func TestOtherPairsAreCorrectedForAllPairs(t *testing.T) {
 	run := runtest.Comparison(runtest.Throughputs{"a=1": times(1), "a=2": times(4), "a=3": times(2), "a=4": times(3)})
-	evidence := firstResult(run).Advice.Avoid[1].Evidence
+	evidence := runtest.FirstResult(run).With(judge.Avoid)[1].Defeat
 	require.Equal(t, "v02", evidence.Baseline)
 	assert.InDelta(t, 0.95, math.Pow(evidence.Ratio.Confidence, 6), 1e-9)
 }
@@ -200,8 +201,8 @@ func TestClearLoserIsAvoidedWithAnyBaseline(t *testing.T) {
 	for _, speeds := range [][3]float64{{1000, 1150, 600}, {1150, 1000, 600}, {600, 1000, 1150}} {
 		for seed := range uint64(20) {
 			run := runtest.Curve(seed, 0.05, map[string]float64{"a=x": speeds[0], "a=y": speeds[1], "a=z": speeds[2]})
-			advice := firstResult(run).Advice
-			assert.True(t, advice.Avoids(run.Variants[slices.Index(speeds[:], 600)].ID), "%v, seed %d", speeds, seed)
+			result := runtest.FirstResult(run)
+			assert.True(t, result.Avoids(run.Variants[slices.Index(speeds[:], 600)].ID), "%v, seed %d", speeds, seed)
 		}
 	}
 }
@@ -224,10 +225,10 @@ func TestFalseAdviceIsRare(t *testing.T) {
 			wrong := 0
 			for seed := range uint64(runs) {
 				run := runtest.Curve(seed, noise, byName)
-				isBest := func(j analysis.Judgment) bool { return byName[run.Variant(j.Variant).Name] == 1000 }
-				isWorse := func(j analysis.Judgment) bool { return !isBest(j) }
-				if advice := firstResult(run).Advice; slices.ContainsFunc(advice.Avoid, isBest) ||
-					slices.ContainsFunc(advice.Good, isWorse) {
+				isBest := func(j judge.Row) bool { return byName[run.Variant(j.Variant).Name] == 1000 }
+				isWorse := func(j judge.Row) bool { return !isBest(j) }
+				result := runtest.FirstResult(run)
+				if slices.ContainsFunc(result.With(judge.Avoid), isBest) || slices.ContainsFunc(result.With(judge.Use), isWorse) {
 					wrong++
 				}
 			}
@@ -245,7 +246,7 @@ func TestCatchUpIsTheDefaultMetricOfJoins(t *testing.T) {
 			run.Variants[i].Config = map[string]string{"events": events[i], "nodes": "3"}
 			runtest.EditTrials(run, run.Variants[i].ID, func(t *results.Trial) { t.CatchUpS = []float64{2.23, 0.78}[i] })
 		}
-		result := firstResult(run)
+		result := runtest.FirstResult(run)
 		return result.Metric + " " + result.Best
 	}
 	assert.Equal(t, "catch-up-s v02", metricOf("join at 100ms", "kill follower at 1s; join at 2s"))
@@ -258,5 +259,5 @@ func TestSweepWithAJoinIsAboutItsLoad(t *testing.T) {
 	for i := range run.Variants {
 		run.Variants[i].Config["events"] = "join at 100ms"
 	}
-	assert.Equal(t, results.MetricThroughput, firstResult(run).Metric)
+	assert.Equal(t, results.MetricThroughput, runtest.FirstResult(run).Metric)
 }

@@ -1,0 +1,96 @@
+package design
+
+import (
+	"slices"
+
+	"raftlab/bench/internal/results"
+)
+
+// findSweepAxis returns "value-size" or "clients" if the experiment is a sweep over that setting and
+// compares nothing else. Otherwise it returns "".
+func (p *planner) findSweepAxis() string {
+	if p.Kind != results.RunComparison {
+		return ""
+	}
+	sweepAxis := ""
+	for _, axis := range p.Axes {
+		switch {
+		case slices.Contains(p.GroupBy, axis), axis == "keys":
+		case axis != "value-size" && axis != "clients":
+			return ""
+		case sweepAxis != "value-size": // the number of clients may depend on the value size
+			sweepAxis = axis
+		}
+	}
+	return sweepAxis
+}
+
+// findConditions returns the axes that separate groups, as opposed to being compared within them.
+func (p *planner) findConditions() []string {
+	switch {
+	case p.Kind == results.RunExplanation:
+		return nil
+	case p.Kind == results.RunRateCurve:
+		return p.axesWithout(rateAxis)
+	case p.Kind == results.RunGate:
+		return p.axesWithout(p.BaselineAxes...)
+	case p.sweepAxis != "":
+		return p.GroupBy
+	}
+
+	isFixed := func(axis string) bool { return slices.Contains(p.GroupBy, axis) || results.IsWorkloadSetting(axis) }
+	comparesSettings := slices.ContainsFunc(p.Axes, func(axis string) bool { return !isFixed(axis) && p.varies(axis) })
+	conditions := slices.DeleteFunc(slices.Clone(p.Axes), func(axis string) bool {
+		// The size of a cluster is hardware, but also a choice, if the experiment offers no other.
+		if axis == "nodes" && !slices.Contains(p.GroupBy, axis) {
+			return !comparesSettings || slices.Contains(p.BaselineAxes, axis)
+		}
+		return !isFixed(axis)
+	})
+	return append(conditions, p.axesBetweenBaselines(conditions)...)
+}
+
+func (p *planner) axesWithout(axes ...string) []string {
+	return slices.DeleteFunc(slices.Clone(p.Axes), func(axis string) bool { return slices.Contains(axes, axis) })
+}
+
+// axesBetweenBaselines returns the axes that it takes, besides some conditions, to give each baseline its
+// own group. It leaves out those that another store lacks. That store belongs to none of their values in
+// particular, so all of them are compared with the first.
+func (p *planner) axesBetweenBaselines(conditions []string) []string {
+	baselines := slices.DeleteFunc(slices.Clone(p.variants), func(v Variant) bool { return !v.Baseline })
+	return slices.DeleteFunc(p.axesWithout(conditions...), func(axis string) bool {
+		return !slices.ContainsFunc(baselines, func(v Variant) bool {
+			isApart := func(w Variant) bool { return agreeOn(conditions, v, w) && !agreeOn([]string{axis}, v, w) }
+			lacksAxis := func(w Variant) bool {
+				return !w.Baseline && w.DiffersIn("target", v.Variant) && slices.Contains(w.IgnoredAxes, axis)
+			}
+			return slices.ContainsFunc(baselines, isApart) && !slices.ContainsFunc(p.variants, lacksAxis)
+		})
+	})
+}
+
+// agreeOn reports whether two variants agree on those of some axes that affect both.
+func agreeOn(axes []string, v, w Variant) bool {
+	return !slices.ContainsFunc(results.ChangedAxes(axes, v.Variant, w.Variant), func(axis string) bool {
+		return !slices.Contains(v.IgnoredAxes, axis) && !slices.Contains(w.IgnoredAxes, axis)
+	})
+}
+
+// conditionsOf returns the values of the conditions that some variants share. They may differ in one that
+// does not affect their baseline.
+func (p *planner) conditionsOf(members []Variant) map[string]string {
+	conditions := map[string]string{}
+	for _, axis := range p.conditions {
+		var values []string
+		for _, v := range members {
+			if value := v.Params[axis]; value != "" && !slices.Contains(values, value) {
+				values = append(values, value)
+			}
+		}
+		if len(values) == 1 {
+			conditions[axis] = values[0]
+		}
+	}
+	return conditions
+}

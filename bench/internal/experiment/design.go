@@ -1,0 +1,87 @@
+package experiment
+
+import (
+	"maps"
+	"slices"
+
+	"raftlab/bench/internal/design"
+	"raftlab/bench/internal/results"
+)
+
+// question returns what the design of a run needs to know about the experiment.
+func (m *Matrix) question() design.Question {
+	e := m.experiment
+	q := design.Question{
+		Kind:          e.Kind,
+		Axes:          m.Axes,
+		BaselineAxes:  slices.Collect(maps.Keys(e.Baseline.Map())),
+		GroupBy:       e.GroupBy,
+		Metric:        e.Metric,
+		IsDescriptive: e.Descriptive,
+		Pairs:         e.Pairs,
+		SkipsControls: e.SkipAA,
+	}
+	if e.metricIsUnit {
+		q.Metric = results.MetricAuto
+		q.ThroughputUnit = e.Metric
+	}
+	return q
+}
+
+// designFor returns the design that a question has for the measured variants.
+func (m *Matrix) designFor(q design.Question) results.Design {
+	var variants []design.Variant
+	for _, v := range m.Measured() {
+		variants = append(variants, design.Variant{
+			Variant:     &v.Variant,
+			IgnoredAxes: slices.DeleteFunc(slices.Clone(m.Axes), v.uses),
+			RejectsLoad: v.Settings.HasOversizedValues(),
+		})
+	}
+	return design.New(q, variants)
+}
+
+// setDesign completes a matrix that has all its measured variants with its design and its A/A controls.
+func (m *Matrix) setDesign(q design.Question) {
+	m.Design = m.designFor(q)
+	for i := range m.Variants {
+		v := &m.Variants[i]
+		v.Baseline = v.Baseline && m.Design.GroupOf(v.ID).Baseline == v.ID // a group may match it twice
+	}
+	for _, c := range m.Design.Controls() {
+		control := *m.Variant(c.Original)
+		control.ID = c.Variant
+		control.Name += "/arm=aa"
+		control.Role = results.RoleAA
+		control.Baseline = false
+		m.Variants = append(m.Variants, control)
+	}
+}
+
+// checkPairs returns a *results.UsageError if the experiment declares a pair that no group has, unless an
+// override is to blame.
+func (m *Matrix) checkPairs() error {
+	if len(m.experiment.Overridden) > 0 {
+		return nil
+	}
+	for _, p := range m.experiment.Pairs {
+		q := m.question()
+		q.Pairs = []design.Pair{p}
+		if !slices.ContainsFunc(m.designFor(q).Groups, func(g results.Group) bool { return len(g.Pairs) > 0 }) {
+			return results.Usagef(`"pairs" compares %[1]s=%[2]s with %[1]s=%[3]s, but no two variants that are `+
+				`compared with each other have these values and differ in nothing else`, p.Axis, p.From, p.To)
+		}
+	}
+	return nil
+}
+
+// MembersOf returns the [results.Group.Members] of a group of the design, in the order of the matrix.
+func (m *Matrix) MembersOf(g *results.Group) []*Variant {
+	var members []*Variant
+	for i := range m.Variants {
+		if v := &m.Variants[i]; slices.Contains(g.Members(), v.ID) {
+			members = append(members, v)
+		}
+	}
+	return members
+}

@@ -1,0 +1,135 @@
+package judge
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
+	"raftlab/kv/setting"
+)
+
+// guaranteeAxes are the settings that change the store's guarantees or the faults it faces. Users
+// don't choose them by speed alone, so variants that differ in one of them never beat each other.
+var guaranteeAxes = results.SettingsWithRole(setting.RoleGuarantee, setting.RoleScenario)
+
+// advise judges the rows of a result whose variants are alternatives, and sets its best variant and its kind.
+// The rows must have their comparisons, and those that have failed their judgments.
+func (j *judge) advise(r *Result) {
+	var candidates []string
+	for i := range r.Rows {
+		switch row := &r.Rows[i]; {
+		case row.Advice == Failed:
+		case !j.Samples(row.Variant).Variant.IsAdvisable():
+			row.Judgment = undecided(ReasonNotASetting)
+		default:
+			candidates = append(candidates, row.Variant)
+		}
+	}
+	candidates = j.separateTwins(r, candidates)
+
+	var contestants []string
+	for _, id := range candidates {
+		row := r.Row(id)
+		if row.Judgment = j.checkCandidate(r, id, len(candidates) == 1); row.Advice == "" {
+			contestants = append(contestants, id)
+		}
+	}
+
+	c := j.compareAll(r, contestants)
+	c.hasUnknownRival = len(contestants) < len(candidates)
+	judgments, best := c.judge()
+	for id, judgment := range judgments {
+		r.Row(id).Judgment = judgment
+	}
+	r.Best = cmp.Or(best, r.Baseline)
+	r.Kind = r.kindOfAdvice(j.Run)
+	j.findLargeEnough(r)
+}
+
+// checkCandidate returns the judgment of a variant that cannot be compared with any other, or else the zero
+// value. A warning is left to the variant's comparisons, unless it has no rival.
+func (j *judge) checkCandidate(r *Result, id string, isAlone bool) Judgment {
+	v := j.Samples(id)
+	switch warning := cmp.Or(analysis.CheckCensored(r.Metric, v), analysis.CheckReliable(v)); {
+	case isAlone && len(r.Unexercised) > 0:
+		return undecided(ReasonUnexercised)
+	case v.Trials == 0:
+		return Judgment{Advice: Undecided, Reason: ReasonUnmeasured, Problem: v.ErrorProblem(analysis.ProblemUnmeasured)}
+	case warning != nil && isAlone:
+		return Judgment{Advice: Undecided, Reason: ReasonNotComparable, Warning: warning}
+	case v.Estimate(r.Metric).N < r.MinRepetitions:
+		return undecided(ReasonFewRepetitions)
+	}
+	return Judgment{}
+}
+
+// compareAll compares some variants of a result with each other. It prefers those with the fewest
+// changes from the baseline, so that no change is recommended first that is not known to help.
+//
+// The comparisons with the baseline are those of the rows, which the tables show. The data decide
+// which of the others matter, so these have the Šidák correction for all pairs.
+func (j *judge) compareAll(r *Result, ids []string) *contest {
+	changes := func(id string) int {
+		return len(results.ChangedAxes(j.Run.Experiment.Axes, j.Run.Variant(id), j.Run.Variant(r.Baseline)))
+	}
+	slices.SortStableFunc(ids, func(v, w string) int { return cmp.Compare(changes(v), changes(w)) })
+
+	c := &contest{
+		ids:         ids,
+		baseline:    r.Baseline,
+		comparisons: map[pair]analysis.Comparison{},
+		hiddenCosts: map[pair]bool{},
+		nameOf:      func(id string) string { return j.Samples(id).Name },
+	}
+	for _, comparison := range r.Comparisons() {
+		c.comparisons[pair{comparison.Variant, r.Baseline}] = *comparison.OrBestCase()
+	}
+	level := math.Pow(stats.Confidence, 2/float64(len(ids))) // each of n rows has n-1 of the n(n-1)/2 pairs
+	for i, id := range ids {
+		for _, other := range ids {
+			c.hiddenCosts[pair{id, other}] = j.hidesCost(j.Samples(id), j.Samples(other))
+		}
+		if id == r.Baseline || i == len(ids)-1 {
+			continue
+		}
+		for _, comparison := range j.Compare(r.Metric, level, id, ids...) {
+			if _, isKnown := c.comparisons[pair{id, comparison.Variant}]; !isKnown {
+				c.comparisons[pair{comparison.Variant, id}] = *comparison.OrBestCase()
+			}
+		}
+	}
+	return c
+}
+
+// hidesCost reports whether two variants differ in something that their comparison does not show: a guarantee,
+// or hardware or a load that each of them chooses.
+func (j *judge) hidesCost(v, w *analysis.Samples) bool {
+	info := &j.Run.Experiment
+	guarantees := slices.Concat(guaranteeAxes, info.GuaranteeAxes)
+	conditions := slices.DeleteFunc(slices.Clone(info.Axes), func(axis string) bool {
+		return !results.IsWorkloadSetting(axis) || v.Variant.Params[axis] == "" || w.Variant.Params[axis] == ""
+	})
+	return len(results.ChangedAxes(slices.Concat(guarantees, conditions), &v.Variant, &w.Variant)) > 0
+}
+
+// findRemedy returns the value of [Result.Remedy] for a result that has its pair. If the group's baseline has
+// failed, any variant will do that is reliable and not beaten, although it may not be known as the best.
+func (j *judge) findRemedy(r *Result) string {
+	if r.Baseline == j.group.Baseline {
+		if r.Avoids(r.Baseline) && !r.Avoids(r.Pair.Variant) && r.Pair.ClearGain() != nil {
+			return r.Pair.Variant
+		}
+		return ""
+	}
+	for _, id := range append([]string{r.Best}, r.Variants()...) {
+		isContestant := r.Recommends(id) || slices.Contains(VariantsOf(r.UndecidedFor(
+			ReasonImprecise, ReasonRivalUnknown, ReasonTradeOff, ReasonNotComparable)), id)
+		if isContestant && analysis.CheckReliable(j.Samples(id)) == nil {
+			return id
+		}
+	}
+	return ""
+}

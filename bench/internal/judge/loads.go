@@ -1,0 +1,186 @@
+package judge
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/results"
+)
+
+// Combine reduces the results of several loads to one, which has a row for each choice of settings. That row
+// bears the ID of the first variant with these settings, and each of its comparisons is that of one load.
+// Nothing is averaged, because a mean can hide a loss:
+//
+//   - A choice is to be used if it is under every load.
+//   - It is to be avoided if it loses under some load, and another choice loses under none of its loads.
+//   - If there is no such choice, it is a trade-off.
+//   - A choice that fails under any load has failed.
+//
+// Combine ignores the loads that give no advice, such as one that does not exercise the setting. If that
+// leaves one, it returns that result. It returns nil if it leaves none, if the loads have different baselines,
+// or if only some of them are simulated.
+func Combine(run *results.Run, all []Result) *Result {
+	loads := slices.DeleteFunc(slices.Clone(all), func(r Result) bool {
+		return run.Design.GroupOf(r.Rows[0].Variant).Goal.Purpose != results.PurposeChoose ||
+			r.Kind == NoData || r.Kind == NotExercised
+	})
+	hasOtherBaseline := func(r Result) bool { return choiceOf(run, r.Baseline) != choiceOf(run, loads[0].Baseline) }
+	switch {
+	case len(loads) == 0, slices.ContainsFunc(loads, hasOtherBaseline), results.SimulationOf(run).IsPartial():
+		return nil
+	case len(loads) == 1:
+		return &loads[0]
+	}
+
+	first := &loads[0]
+	combined := &Result{
+		Conditions:     map[string]string{},
+		Metric:         first.Metric,
+		Baseline:       first.Baseline,
+		Loads:          len(loads),
+		Repetitions:    first.Repetitions,
+		MinRepetitions: first.MinRepetitions,
+	}
+	for _, r := range loads {
+		combined.Measured += r.Measured
+		combined.Repetitions = min(combined.Repetitions, r.Repetitions)
+	}
+	choices := choicesOf(run, loads)
+	for _, c := range choices {
+		combined.Rows = append(combined.Rows, c.combine(choices, len(loads)))
+	}
+
+	combined.Best = combined.Baseline
+	if good := VariantsOf(combined.With(Use)); len(good) > 0 {
+		combined.Best = good[max(0, slices.Index(good, first.Best))]
+	}
+	combined.Kind = combined.kindOfAdvice(run)
+	combined.Pair = decidingPair(run, combined)
+	if pair := combined.Pair; pair != nil {
+		for _, r := range loads {
+			if r.IsPair(pair) {
+				combined.Attribution = r.Attribution
+			}
+		}
+	}
+	return combined
+}
+
+// RowLike is like [Result.Row], but also finds the row of a combined result for a variant of any of its loads.
+func (r *Result) RowLike(run *results.Run, id string) *Row {
+	for i := range r.Rows {
+		if row := &r.Rows[i]; row.Variant == id || r.Loads > 0 && choiceOf(run, row.Variant) == choiceOf(run, id) {
+			return row
+		}
+	}
+	return &Row{Variant: id}
+}
+
+// choiceOf identifies the settings of a variant, apart from the conditions of its group.
+func choiceOf(run *results.Run, id string) string {
+	params := maps.Clone(run.Variant(id).Params)
+	for axis := range run.Design.GroupOf(id).Conditions {
+		delete(params, axis)
+	}
+	return fmt.Sprint(params) // the keys are sorted
+}
+
+// choice holds the rows of the variants that have the same settings, by the index of their load.
+type choice map[int]Row
+
+// choicesOf returns the choices of some loads, in the order in which they first occur.
+func choicesOf(run *results.Run, loads []Result) []choice {
+	var choices []choice
+	bySettings := map[string]choice{}
+	for i, r := range loads {
+		for _, row := range r.Rows {
+			settings := choiceOf(run, row.Variant)
+			if bySettings[settings] == nil {
+				bySettings[settings] = choice{}
+				choices = append(choices, bySettings[settings])
+			}
+			bySettings[settings][i] = row
+		}
+	}
+	return choices
+}
+
+// rows returns the rows of a choice in the order of the loads, or only those with some advice.
+func (c choice) rows(advice ...Advice) []Row {
+	var rows []Row
+	for _, load := range slices.Sorted(maps.Keys(c)) {
+		if len(advice) == 0 || slices.Contains(advice, c[load].Advice) {
+			rows = append(rows, c[load])
+		}
+	}
+	return rows
+}
+
+// replaces reports whether c was measured under all loads of another choice, and loses under none of them.
+func (c choice) replaces(other choice) bool {
+	for load := range other {
+		if row, ok := c[load]; !ok || row.Advice == Avoid || row.Advice == Failed || row.Reason == ReasonUnmeasured {
+			return false
+		}
+	}
+	return true
+}
+
+// combine returns the row of one of all choices, for the given number of loads.
+func (c choice) combine(all []choice, loads int) Row {
+	rows := c.rows()
+	combined := Row{Variant: rows[0].Variant}
+	var comparisons, gains, losses []analysis.Comparison
+	for _, row := range rows {
+		if row.Comparison == nil {
+			continue
+		}
+		comparison := row.Comparison.OrBestCase()
+		comparisons = append(comparisons, *comparison)
+		if gain := comparison.ClearGain(); gain != nil {
+			gains = append(gains, *gain)
+		}
+		if loss := comparison.ClearLoss(); loss != nil {
+			losses = append(losses, *loss)
+		}
+	}
+	combined.Comparison = largest(comparisons)
+
+	var defeats []analysis.Comparison
+	for _, row := range c.rows(Avoid) {
+		defeats = append(defeats, *row.Defeat)
+	}
+	failures, open := c.rows(Failed), c.rows(Undecided)
+	trades := slices.ContainsFunc(open, func(row Row) bool { return row.Reason == ReasonTradeOff })
+	isReplaceable := slices.ContainsFunc(all, func(other choice) bool { return other.replaces(c) })
+	switch {
+	case len(failures) > 0:
+		combined.Judgment = failures[0].Judgment
+	case len(defeats) > 0 && !trades && (isReplaceable || len(defeats) == len(rows)):
+		combined.Judgment = Judgment{Advice: Avoid, Defeat: largest(defeats)}
+	case len(defeats) > 0, trades:
+		combined.Judgment = undecided(ReasonTradeOff)
+		combined.Defeat = largest(defeats)
+		if len(gains) > 0 && len(losses) > 0 {
+			combined.Gain = largest(gains)
+			combined.Loss = largest(losses)
+		}
+	case len(open) > 0:
+		combined.Judgment = open[0].Judgment
+	case len(rows) < loads:
+		combined.Judgment = undecided(ReasonNotEveryLoad)
+	default:
+		combined.Advice = Use
+	}
+	return combined
+}
+
+// largest returns the comparison with the largest difference, or nil if there is none.
+func largest(comparisons []analysis.Comparison) *analysis.Comparison {
+	if len(comparisons) == 0 {
+		return nil
+	}
+	return new(slices.MinFunc(comparisons, analysis.OrderComparisons))
+}
