@@ -58,18 +58,20 @@ func (m *Matrix) setDesign(q design.Question) {
 	}
 }
 
-// checkPairs returns a *results.UsageError if the experiment declares a pair that no group has, unless an
-// override is to blame.
+// checkPairs returns a *results.UsageError if the experiment declares a pair that no group has. If an override is
+// to blame, a pair of the user's is listed as skipped instead.
 func (m *Matrix) checkPairs() error {
-	if len(m.experiment.Overridden) > 0 {
-		return nil
-	}
-	for _, p := range m.experiment.Pairs {
+	const reason = "no two variants that are compared with each other have these values and differ in nothing else"
+	e := m.experiment
+	for _, p := range e.Pairs {
 		q := m.question()
 		q.Pairs = []design.Pair{p}
-		if !slices.ContainsFunc(m.designFor(q).Groups, func(g results.Group) bool { return len(g.Pairs) > 0 }) {
-			return results.Usagef(`"pairs" compares %[1]s=%[2]s with %[1]s=%[3]s, but no two variants that are `+
-				`compared with each other have these values and differ in nothing else`, p.Axis, p.From, p.To)
+		switch {
+		case slices.ContainsFunc(m.designFor(q).Groups, func(g results.Group) bool { return len(g.Pairs) > 0 }):
+		case len(e.Overridden) == 0:
+			return results.Usagef(`"pairs" compares %[1]s=%[2]s with %[1]s=%[3]s, but %[4]s`, p.Axis, p.From, p.To, reason)
+		case len(e.InFile) > 0:
+			m.skip(map[string]string{p.Axis: p.From + "," + p.To}, "the pair is not stated, because "+reason)
 		}
 	}
 	return nil

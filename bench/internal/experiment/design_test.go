@@ -134,6 +134,17 @@ func TestInvalidPairs(t *testing.T) {
 	}
 }
 
+func TestFlagsThatNarrowADescriptiveExperiment(t *testing.T) {
+	const source = "name: x\nvary: {conns: [1, 2, 3]}\ndescriptive: true\npairs: [{conns: [1, 3]}]"
+	e, err := Parse([]byte(source), "x.yaml", NewRegistry())
+	require.NoError(t, err)
+	require.NoError(t, vary(e, "conns=1,2"))
+	m := mustExpand(t, e)
+	assert.True(t, m.Design.IsDescriptive())
+	require.Len(t, m.Skipped, 1)
+	assert.Contains(t, m.Skipped[0].String(), "conns=1,3")
+}
+
 // Package design must not link the transport, so it lists the strategies that need their own chunk size.
 func TestStrategiesWithASuggestedChunkSizeAreOneChange(t *testing.T) {
 	s := DefaultSettings(NewRegistry())

@@ -133,7 +133,7 @@ func TestParseErrors(t *testing.T) {
 		},
 		"include is not a list": {
 			source: "name: x\ninclude: {clients: 1}\n",
-			want:   "line 2: cannot unmarshal !!map into []experiment.axisList",
+			want:   "line 2: expected a list of mappings, of the form [{NAME: VALUE, ...}, ...]",
 		},
 		"only a baseline": {
 			source: "name: x\nbaseline: {clients: 1}\n",

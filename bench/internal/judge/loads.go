@@ -19,14 +19,15 @@ import (
 //   - A choice that fails under any load has failed.
 //
 // Combine ignores the loads that give no advice, such as one that does not exercise the setting. If that
-// leaves one, it returns that result. It returns nil if it leaves none, if the loads have different baselines,
-// or if only some of them are simulated.
+// leaves one, it returns that result. It returns nil if it leaves none, if the loads have different baselines or
+// one has none that works, or if only some of them are simulated.
 func Combine(run *results.Run, all []Result) *Result {
 	loads := slices.DeleteFunc(slices.Clone(all), func(r Result) bool {
-		return run.Design.GroupOf(r.Rows[0].Variant).Goal.Purpose != results.PurposeChoose ||
-			r.Kind == NoData || r.Kind == NotExercised
+		return run.Design.GroupOf(r.Rows[0].Variant).Goal.Purpose != results.PurposeChoose || r.Kind == NotExercised
 	})
-	hasOtherBaseline := func(r Result) bool { return choiceOf(run, r.Baseline) != choiceOf(run, loads[0].Baseline) }
+	hasOtherBaseline := func(r Result) bool {
+		return r.Baseline == "" || choiceOf(run, r.Baseline) != choiceOf(run, loads[0].Baseline)
+	}
 	switch {
 	case len(loads) == 0, slices.ContainsFunc(loads, hasOtherBaseline), results.SimulationOf(run).IsPartial():
 		return nil
@@ -101,10 +102,21 @@ func choicesOf(run *results.Run, loads []Result) []choice {
 				bySettings[settings] = choice{}
 				choices = append(choices, bySettings[settings])
 			}
-			bySettings[settings][i] = row
+			bySettings[settings][i] = r.withLossOfTwin(row)
 		}
 	}
 	return choices
+}
+
+// withLossOfTwin returns a row. If the load cannot tell its variant from one that is to be avoided, it has the
+// judgment of that one, because it would have lost too.
+func (r *Result) withLossOfTwin(row Row) Row {
+	for _, twins := range r.Unexercised {
+		if i := slices.IndexFunc(twins.Variants, r.Avoids); i >= 0 && slices.Contains(twins.Variants, row.Variant) {
+			row.Judgment = r.Row(twins.Variants[i]).Judgment
+		}
+	}
+	return row
 }
 
 // rows returns the rows of a choice in the order of the loads, or only those with some advice.
@@ -118,10 +130,15 @@ func (c choice) rows(advice ...Advice) []Row {
 	return rows
 }
 
-// replaces reports whether c was measured under all loads of another choice, and loses under none of them.
+// replaces reports whether c was measured under all loads of another choice and loses under none of them, and
+// could be compared wherever the other has lost.
 func (c choice) replaces(other choice) bool {
-	for load := range other {
-		if row, ok := c[load]; !ok || row.Advice == Avoid || row.Advice == Failed || row.Reason == ReasonUnmeasured {
+	for load, its := range other {
+		row, ok := c[load]
+		if !ok || row.Advice == Avoid || row.Advice == Failed || row.Reason == ReasonUnmeasured {
+			return false
+		}
+		if its.Advice == Avoid && (row.Reason == ReasonNotComparable || row.Reason == ReasonFewRepetitions) {
 			return false
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/design"
 	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/results"
@@ -88,4 +89,23 @@ func TestCombineWeighsTheTail(t *testing.T) {
 func TestLoadsWithDifferentBaselinesAreNotCombined(t *testing.T) {
 	run := runtest.FailVariant(underLoads([]float64{1, 2, 3}, []float64{1, 2, 3}), "v01", "broken")
 	assert.Nil(t, judge.Combine(run, runtest.Decide(run).Results))
+}
+
+func TestALoadThatNoVariantHandlesIsNotLeftOut(t *testing.T) {
+	run := underLoads([]float64{1, 2}, []float64{1, 2}, []float64{1, 2})
+	runtest.FailVariant(runtest.FailVariant(run, "v05", "broken"), "v06", "broken")
+	assert.Nil(t, judge.Combine(run, runtest.Decide(run).Results))
+}
+
+// A variant that the load cannot tell from a loser is no way out of a trade-off.
+func TestTwinsShareTheLossesOfTheirOriginals(t *testing.T) {
+	run := underLoads([]float64{1, 2, 2}, []float64{1, 0.5, 0.5})
+	loads := runtest.Decide(run).Results
+	for i := range loads {
+		loads[i].Unexercised = []analysis.Unexercised{{Variants: loads[i].Variants()[1:]}}
+		loads[i].Rows[2].Judgment = judge.Judgment{Advice: judge.Undecided, Reason: judge.ReasonUnexercised}
+	}
+	combined := judge.Combine(run, loads)
+	assert.Equal(t, judge.TradeOff, combined.Kind)
+	assert.Empty(t, combined.With(judge.Avoid))
 }

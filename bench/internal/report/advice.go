@@ -99,6 +99,9 @@ func (r *Report) DescribeUndecided(result *judge.Result) string {
 	if len(ids) == 0 || result.Kind != judge.AvoidLosers {
 		return ""
 	}
+	if len(ids) == 1 && result.Loads > 0 { // it has beaten the others under some of several loads
+		return "Under some loads, the comparison with " + names + " is inconclusive."
+	}
 	if len(result.UndecidedFor(judge.ReasonImprecise)) == len(ids) { // the table shows their intervals
 		return "Undecided between " + names + "."
 	}

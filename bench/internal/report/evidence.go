@@ -71,6 +71,9 @@ func (r *Report) StateComparison(result *judge.Result, c *analysis.Comparison) s
 	}
 	named := *c
 	names := r.shortNames([]string{c.Variant, c.Baseline})
+	if r.Recommend(result) == "" { // no advice precedes the sentence, so nothing has named the setting yet
+		names[1] = r.nameInAdvice(c.Baseline)
+	}
 	named.Name = names[0]
 	clause := phrase.Comparison(&named)
 	if c.Verdict == stats.Worse && result.Recommends(c.Variant) {

@@ -178,6 +178,9 @@ func (g *Group) validate(controls []Control) error {
 	if _, isKnown := LookupMetric(g.Goal.Metric); !isKnown {
 		return fmt.Errorf("its goal has the unknown metric %q", g.Goal.Metric)
 	}
+	if !slices.Contains([]Purpose{PurposeChoose, PurposeSaturate, PurposeGate, PurposeDescribe}, g.Goal.Purpose) {
+		return fmt.Errorf("its goal has the unknown purpose %q", g.Goal.Purpose)
+	}
 	if g.Control != nil && !slices.Contains(controls, *g.Control) {
 		return fmt.Errorf("its control duplicates the unknown variant %q", g.Control.Original)
 	}

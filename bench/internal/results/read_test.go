@@ -73,6 +73,14 @@ func TestReadRunRejectsInvalidFiles(t *testing.T) {
 			json: encode(func(r *Run) { r.Design.Groups[0].Goal.Metric = "joy" }),
 			want: `group 1: its goal has the unknown metric "joy"`,
 		},
+		"unknown purpose": {
+			json: encode(func(r *Run) { r.Design.Groups[0].Goal.Purpose = "fun" }),
+			want: `group 1: its goal has the unknown purpose "fun"`,
+		},
+		"explanation without a screening": {
+			json: encode(func(r *Run) { r.Design.Kind = RunExplanation }),
+			want: "the run does not record its changes",
+		},
 		"variant in no group": {
 			json: encode(func(r *Run) { r.Design.Groups = nil }),
 			want: "the design has the variants [], but the run has",

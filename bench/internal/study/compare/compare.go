@@ -4,6 +4,8 @@
 package compare
 
 import (
+	"slices"
+
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/report"
@@ -17,8 +19,8 @@ type Study struct{}
 func (Study) Analyze(run *results.Run) (analysis.Summary, judge.Answer) {
 	a := analysis.New(run)
 	answer := judge.Decide(a)
-	if len(answer.Results) > report.MaxDetailedResults {
-		if overall := judge.Combine(run, answer.Results); overall != nil && overall.Loads > 0 {
+	if len(answer.Results) > report.MaxDetailedResults && !slices.ContainsFunc(answer.Results, needsOwnConclusion) {
+		if overall := judge.Combine(run, answer.Results); overall != nil && overall.Loads == len(answer.Results) {
 			answer.Overall = overall
 		}
 	}
@@ -26,6 +28,11 @@ func (Study) Analyze(run *results.Run) (analysis.Summary, judge.Answer) {
 	summary.Curves = a.Curves()
 	summary.Profiles = analysis.SummarizeProfiles(run, &summary, answer.Subjects)
 	return summary, answer
+}
+
+// needsOwnConclusion reports whether a result has something to say that one sentence for all loads would hide.
+func needsOwnConclusion(r judge.Result) bool {
+	return len(r.With(judge.Failed))+len(r.Unexercised)+len(r.Declared) > 0 || r.Repetitions < r.MinRepetitions
 }
 
 // AnalyzeGroups is like [Study.Analyze] for a study that has no use for curves or an overall result.

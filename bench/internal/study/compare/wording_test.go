@@ -91,7 +91,14 @@ func TestWording(t *testing.T) {
 		"load sweep: latency":      runtest.WithMetric(results.MetricP99, runtest.TwoLoads(runtest.Quiet, half)),
 		"loads":                    runtest.SixLoads(nil),
 		"loads: the average must not hide a loss": runtest.SixLoads(runtest.Scaled(0.8, runtest.Quiet)),
-		"loads: slower on average":                slowerOnAverage(),
+		"loads: one fails":                        runtest.FailVariant(runtest.SixLoads(nil), "v01-new", "broken"),
+		"loads: a loss and an open question": runtest.EditTrials(runtest.SixLoads(runtest.Scaled(0.5, runtest.Quiet)), "",
+			func(t *results.Trial) {
+				if strings.HasSuffix(t.Variant, "-new") && t.Variant != "v01-new" {
+					t.OpsPerS = runtest.MayGain[t.Repetition-1]
+				}
+			}),
+		"loads: slower on average": slowerOnAverage(),
 		"loads: ahead, but undecided": runtest.EditTrials(runtest.SixLoads(nil), "", func(t *results.Trial) {
 			t.OpsPerS = runtest.Quiet[t.Repetition-1]
 			if strings.HasSuffix(t.Variant, "-new") {
