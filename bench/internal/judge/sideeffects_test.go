@@ -82,6 +82,15 @@ func TestSmallStepsAddUpToATradeOff(t *testing.T) {
 	assert.Equal(t, "trade-off: a=2 avoid, a=1 trade-off, a=3 trade-off", describeAdvice(run))
 }
 
+// The p99 shares the error rate with the throughput, so its interval is wider than if it were the only metric.
+func TestTailsAreCorrectedForMultipleComparisons(t *testing.T) {
+	run := withTail(times(1), runtest.Noisy)
+	beside := runtest.FirstResult(run).Comparisons()[0].By(results.MetricP99).Ratio
+	alone := runtest.FirstResult(runtest.WithMetric(results.MetricP99, run)).Comparisons()[0].Ratio
+	assert.InEpsilon(t, alone.Center, beside.Center, 1e-9)
+	assert.Greater(t, beside.Hi/beside.Lo, 1.01*alone.Hi/alone.Lo)
+}
+
 // Among identical variants, the noise of the p99 rarely changes the advice, and never an interval.
 func TestNoisyTailsChangeNothing(t *testing.T) {
 	testutil.SkipIfShort(t)

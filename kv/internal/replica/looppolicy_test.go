@@ -76,6 +76,28 @@ func TestLoopOrdersWritesAndMessages(t *testing.T) {
 	}
 }
 
+// The response to a heartbeat does not depend on the write, but etcd's follower sends nothing before it syncs.
+func TestFollowerSendsNothingBeforeItSyncs(t *testing.T) {
+	forWaitingLoops(t, func(t *testing.T, env *testCluster) {
+		leader, follower := env.nodes[0], env.nodes[1]
+		leader.propose(1)
+		leader.runUntilIdle()
+		for _, m := range env.inFlight {
+			if m.GetTo() == follower.id {
+				follower.core.Step(m)
+			}
+		}
+		env.inFlight = nil
+		follower.core.Step(heartbeatTo(follower, 1, follower.core.term))
+		follower.advance()
+		require.True(t, follower.core.isWaiting())
+		assert.Empty(t, env.inFlight)
+
+		follower.runUntilIdle()
+		assert.Len(t, env.inFlight, 2, "the responses to the append and the heartbeat")
+	})
+}
+
 func TestBacklogIsBounded(t *testing.T) {
 	forWaitingLoops(t, func(t *testing.T, env *testCluster) {
 		n := env.waitingFollower()

@@ -49,6 +49,13 @@ func TestOnlyTheBestChangesAreConfirmed(t *testing.T) {
 			},
 			want: []string{"calls=batched", "codec=zero-copy", "batching=adaptive"},
 		},
+		"no tail that costs throughput": {
+			system: system{
+				gains:     gains{"calls=batched": 1.5, "batching=adaptive": 0.8},
+				tailGains: gains{"batching=adaptive": 3},
+			},
+			want: []string{"calls=batched"},
+		},
 		"all that make the load work": {
 			system: system{settings: "chunking: none", cures: "chunking=fragment calls=batched batching=adaptive"},
 			want:   []string{"chunking=fragment", "calls=batched", "batching=adaptive"},
