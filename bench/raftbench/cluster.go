@@ -18,6 +18,7 @@ import (
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
 	"raftlab/internal/cli"
+	"raftlab/internal/printable"
 	"raftlab/internal/wrap"
 	"raftlab/kv/node"
 	"raftlab/kv/setting"
@@ -189,7 +190,7 @@ func printCluster(out io.Writer, c *cluster.Cluster, program string, tls auth.Fi
 	variables := "RAFTKV_ENDPOINTS=" + endpoints
 	if tls.Cert != "" {
 		variables += fmt.Sprintf(" RAFTKV_TLS_CA=%s RAFTKV_TLS_CERT=%s RAFTKV_TLS_KEY=%s",
-			cli.ShellQuote(tls.CA), cli.ShellQuote(tls.Cert), cli.ShellQuote(tls.Key))
+			printable.ShellQuote(tls.CA), printable.ShellQuote(tls.Cert), printable.ShellQuote(tls.Key))
 	}
 	raftkv := program[:strings.LastIndex(program, "/")+1] + "raftkv"
 	_, _ = fmt.Fprintf(out, `%s
@@ -201,7 +202,7 @@ In another shell:
     %s run --endpoints %s
 
 Ctrl-C stops the nodes, and deletes their data and logs.
-`, details.String(), variables, cli.ShellQuote(raftkv), cli.ShellQuote(program), endpoints)
+`, details.String(), variables, printable.ShellQuote(raftkv), printable.ShellQuote(program), endpoints)
 }
 
 // watchNodes reports each node that exits. It returns nil once ctx is done, and an error if no node

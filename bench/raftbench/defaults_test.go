@@ -54,15 +54,13 @@ func TestAllRunsStartFromTheSameDefaults(t *testing.T) {
 }
 
 func TestComparedBuildsGetOnlyTheSettingsThatAreSet(t *testing.T) {
-	file := experimentFile(t, "name: x\nvary: {server-bin: [old, new]}\n")
 	for _, tt := range []struct {
 		name, flags string
 		want        []string
 	}{
 		{name: experiment.PlainLoad, flags: "--server-bin old,new"},
 		{name: "quick", flags: "--server-bin old,new"},
-		{name: file},
-		{name: file, flags: "--codec proto", want: []string{"--codec=proto"}},
+		{name: "quick", flags: "--server-bin old,new --codec proto", want: []string{"--codec=proto"}},
 	} {
 		v := firstVariant(t, tt.name, tt.flags)
 		assert.Equal(t, tt.want, cluster.ServerFlags(v.Settings.ClusterConfig().Node), "%+v", tt)

@@ -102,27 +102,17 @@ func TestQuestionNamesWhatFlagsCompare(t *testing.T) {
 }
 
 func TestFlagsAreAppliedToExperiment(t *testing.T) {
-	f := runFlags{
-		metric:          "p99",
-		duration:        3 * time.Second,
-		repetitions:     9,
-		profileDuration: 7 * time.Second,
-		profileKind:     "mutex",
-		profileVariants: experiment.ProfileAll,
-		slices:          experiment.LongSlices,
-	}
-	e, err := experiment.Load("quick", experiment.NewRegistry())
+	e, _, err := expandWith(t, "", `--metric p99 -d 3s --repetitions 9 --slices long --server-bin "a,b",c `+
+		"--profile-duration 7s --profile-kind mutex --profile-variants all")
 	require.NoError(t, err)
-	require.NoError(t, f.overrides.vary(`server-bin="a,b",c`))
-	require.NoError(t, f.applyTo(e, func(string) bool { return true }))
 
 	assert.Equal(t, "p99-latency-ns", e.Metric)
 	assert.Equal(t, 3*time.Second, e.Measure.Duration)
 	assert.Equal(t, 9, e.Measure.Repetitions)
 	assert.Equal(t, experiment.LongSlices, e.Measure.Slices)
-	assert.True(t, e.Measure.FixedRepetitions)
+	assert.Equal(t, experiment.FromFlag, e.Origins["repetitions"])
 	assert.Equal(t, 7*time.Second, e.Measure.ProfileDuration)
-	assert.True(t, e.Measure.FixedProfileDuration)
+	assert.Equal(t, experiment.FromFlag, e.Origins["profile-duration"])
 	assert.Equal(t, "mutex", e.Measure.ProfileKind)
 	assert.Equal(t, experiment.ProfileAll, e.Measure.ProfileVariants)
 	assert.Contains(t, e.Alternatives[0], experiment.Axis{Key: "server-bin", Values: []string{"a,b", "c"}})

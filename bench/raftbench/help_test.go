@@ -147,7 +147,7 @@ func requireValid(t *testing.T, args []string) {
 	if isRun {
 		names := cmd.Flags().Args()
 		if len(names) == 0 {
-			names = []string{experiment.PlainLoad}
+			names = []string{""}
 		}
 		for _, name := range names {
 			_, _, err := flags.expand(cmd, name)

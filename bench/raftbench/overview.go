@@ -120,7 +120,7 @@ func (f *runFlags) runOverview(cmd *cobra.Command) error {
 		done += p.duration
 
 		runErr := p.execute(cmd.Context(), progress)
-		r, err := finish(path, p.runner.Run, f.verify, runErr)
+		r, err := finish(path, p.runner.Run, f.given.Verify, runErr)
 		if err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", p.id, err))
 		}
@@ -166,7 +166,7 @@ func (f *runFlags) planOverview(cmd *cobra.Command) (parts []plannedPart, plan [
 		firstErr = cmp.Or(firstErr, err)
 		skipped := ""
 		switch lost, isLost := errors.AsType[*experiment.SubjectError](err); {
-		case err != nil && len(f.overrides) == 0 && len(f.presets) == 0:
+		case err != nil && len(f.given.Settings) == 0 && len(f.presets) == 0:
 			return nil, nil, err
 		case isLost:
 			skipped = "for target=" + lost.Target + ", " + lost.Reason

@@ -99,7 +99,7 @@ func planOverviewWith(t *testing.T, settings string) ([]plannedPart, []results.O
 	cmd := f.command()
 	cmd.SetContext(t.Context())
 	for arg := range strings.FieldsSeq(settings) {
-		require.NoError(t, f.overrides.set(arg))
+		require.NoError(t, f.set(arg))
 	}
 	t.Setenv("PATH", binDir) // server-bin would rule out the simulated parts
 	return f.planOverview(cmd)

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/resolve"
 	"raftlab/bench/internal/testsupport/fakestore"
 )
 
@@ -19,7 +20,7 @@ func TestPlainLoadPointsToExplain(t *testing.T) {
 		{args: "--rate 9 -d 1m --repetitions 1 --out x --format csv", want: "--rate 9 --explain"},
 		{args: "--topology in-process --preset three-zones", want: "--preset three-zones --explain"},
 		{args: "--set topology=simulated --cores 4", want: "--cores 4 --explain"},
-		{args: "-d 30s --events join_at_20s", want: "--duration 30s --events 'join at 20s' --explain"},
+		{args: "-d 30s --events join_at_20s", want: "--events 'join at 20s' --duration 30s --explain"},
 		{args: "--events pause_leader_at_1s_for_1s"},
 		{args: "--target etcd"},
 		{args: "--endpoints 127.0.0.1:1"},
@@ -31,7 +32,7 @@ func TestPlainLoadPointsToExplain(t *testing.T) {
 		args := strings.Fields(tt.args)
 		name := file
 		if tt.args != file {
-			name = experiment.PlainLoad
+			name = ""
 			for i := range args {
 				args[i] = strings.ReplaceAll(args[i], "_", " ")
 			}
@@ -40,9 +41,12 @@ func TestPlainLoadPointsToExplain(t *testing.T) {
 		require.NoError(t, f.targets.AddSystem(fakestore.Stub("etcd", nil)))
 		cmd := f.command()
 		require.NoError(t, cmd.ParseFlags(args))
-		e, m, err := f.expand(cmd, name)
+		_, m, err := f.expand(cmd, name)
 		require.NoError(t, err, tt.args)
-		_, got, _ := strings.Cut(f.explainCommand(f.newRun(cmd, name, e, m), &m.Variants[0]), " run ")
+		var got string
+		if next, ok := resolve.Explanation(f.newRequest(cmd, name), &m.Variants[0], f.targets); ok {
+			_, got, _ = strings.Cut(next.String(), " run ")
+		}
 		assert.Equal(t, tt.want, got, tt.args)
 	}
 }

@@ -35,28 +35,6 @@ func addPresetFlag(cmd *cobra.Command, presets *experiment.Presets, targets *dri
 	_ = cmd.RegisterFlagCompletionFunc("preset", names) // it fails only for an unknown flag
 }
 
-// presetsFor returns the presets with only the settings that apply to the named experiment.
-func (f *runFlags) presetsFor(cmd *cobra.Command, name string) (experiment.Presets, error) {
-	if len(f.presets) == 0 {
-		return nil, nil
-	}
-	var given []string
-	for _, o := range f.overrides {
-		given = append(given, o.key)
-	}
-	if len(f.endpoints) > 0 {
-		given = append(given, "topology")
-	}
-	presets := f.presets.Resolve(given)
-
-	// Only the whole configuration shows which settings have an effect.
-	e, err := f.configure(cmd, name, presets)
-	if err != nil {
-		return nil, err
-	}
-	return presets, presets.SkipUnused(e)
-}
-
 // applyClusterPresets applies presets to the configuration of the cluster command, which already has the
 // values of its flags. It returns what became of their settings.
 func applyClusterPresets(

@@ -45,7 +45,7 @@ func meaningOf(t *testing.T, args string) (meaning, []results.Preset) {
 	root.AddCommand(cmd)
 	addPerNodeFlags(root, strings.Fields(args))
 	require.NoError(t, cmd.ParseFlags(strings.Fields(args)))
-	e, m, err := f.expand(cmd, append(cmd.Flags().Args(), experiment.PlainLoad)[0])
+	e, m, err := f.expand(cmd, cmd.Flags().Arg(0))
 	if err != nil {
 		return meaning{problem: err.Error()}, nil
 	}
@@ -228,6 +228,6 @@ func TestEveryFormatNamesPresets(t *testing.T) {
 
 		reports, _, err := loadReports(dir)
 		require.NoError(t, err)
-		assert.Contains(t, strings.Join(reports[0].Run.Command, " "), " --preset three-zones --preset "+file+" --clients ")
+		assert.Contains(t, reports[0].Run.Request.String(), " --preset three-zones --preset "+file+" --clients ")
 	}
 }

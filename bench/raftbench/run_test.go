@@ -13,12 +13,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/testsupport/clustertest"
@@ -281,12 +279,12 @@ measure: {warmup: 0s, duration: 50ms, repetitions: 1, profile-duration: 0s}
 func TestReproduceCommand(t *testing.T) {
 	const (
 		args = "my.yaml --set op=get quick --verify --endpoints a:1,b:1 --repetitions=2 --set nodes=1"
-		want = "run quick --endpoints a:1,b:1 --repetitions 2 --verify --set op=get --set nodes=1"
+		want = "run quick --set op=get --set nodes=1 --endpoints a:1,b:1 --repetitions 2 --verify"
 	)
 	f := &runFlags{}
 	cmd := f.command()
 	require.NoError(t, cmd.ParseFlags(strings.Fields(args)))
-	assert.Equal(t, want, strings.Join(f.reproduceCommand(cmd, "run", "quick")[1:], " "))
+	assert.Equal(t, want, strings.Join(f.newRequest(cmd, "quick").Words()[1:], " "))
 }
 
 // A run completes and saves its report even if nobody reads its output.
@@ -375,24 +373,4 @@ func TestExternalClusterWithoutQuorum(t *testing.T) {
 	benchfmt, err := os.ReadFile(filepath.Join(dir, results.ResultsFile))
 	require.NoError(t, err)
 	assert.NotContains(t, string(benchfmt), "\nBenchmark")
-}
-
-// Reports offer the recorded command for pasting, so it must parse to the same values.
-func TestReproducedFlagsKeepTheirValues(t *testing.T) {
-	args := []string{"--endpoints", "a:1,b:1", "--set", `a="b,c"`, "--server-bin", `"a,b",c`}
-	newRunCommand(experiment.NewRegistry()).Flags().VisitAll(func(flag *pflag.Flag) {
-		if flag.Value.Type() == "bool" {
-			args = append(args, "--"+flag.Name+"=false")
-		}
-	})
-	var f, again runFlags
-	original := f.command()
-	require.NoError(t, original.ParseFlags(args))
-	pasted := again.command()
-	require.NoError(t, pasted.ParseFlags(f.reproduceCommand(original, "run", "quick")[3:]))
-	assert.Empty(t, pasted.Flags().Args())
-	assert.Equal(t, f.overrides, again.overrides)
-	original.Flags().Visit(func(flag *pflag.Flag) {
-		assert.Equal(t, flag.Value.String(), pasted.Flag(flag.Name).Value.String(), flag.Name)
-	})
 }

@@ -1,7 +1,6 @@
 package raftbench
 
 import (
-	"encoding/csv"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,77 +9,50 @@ import (
 	"github.com/spf13/pflag"
 
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/request"
 	"raftlab/internal/cli"
+	"raftlab/internal/printable"
 	"raftlab/kv/setting"
 )
 
 // settingShorthands are the one-letter names that other load generators have established.
 var settingShorthands = map[string]string{"clients": "c"}
 
-// override is what one flag does to a setting of the experiment.
-type override struct {
-	key    string
-	values []string
-	varies bool     // the values are compared; otherwise there is one, which all variants share
-	words  []string // the flag and its argument, for the recorded command line
-}
-
-func (o override) String() string { return o.key + "=" + strings.Join(o.values, ",") }
-
-// overrides holds the settings of a command line in their order, each at most once.
-type overrides []override
-
-func (list *overrides) add(o override) error {
-	for _, earlier := range *list {
-		if earlier.key == o.key {
-			return fmt.Errorf("%s conflicts with %s; give each setting only once", o, earlier)
+// addSetting adds what one flag does to a setting, unless another has already named it.
+func (f *runFlags) addSetting(s request.Setting) error {
+	for _, earlier := range f.given.Settings {
+		if earlier.Key == s.Key {
+			return fmt.Errorf("%s conflicts with %s; give each setting only once", s, earlier)
 		}
 	}
-	*list = append(*list, o)
+	f.given.Settings = append(f.given.Settings, s)
 	return nil
 }
 
-func (list *overrides) has(key string) bool {
-	return slices.ContainsFunc(*list, func(o override) bool { return o.key == key })
-}
-
-// varied returns the settings whose values are compared.
-func (list *overrides) varied() []override {
-	return slices.DeleteFunc(slices.Clone(*list), func(o override) bool { return !o.varies })
-}
-
 // set parses an argument of --set.
-func (list *overrides) set(arg string) error {
+func (f *runFlags) set(arg string) error {
 	key, value, ok := strings.Cut(arg, "=")
 	if !ok {
 		return fmt.Errorf("--set %q is not of the form SETTING=VALUE", arg)
 	}
-	return list.add(override{key: key, values: []string{value}, words: []string{"--set", arg}})
+	return f.addSetting(request.Setting{Key: key, Values: []string{value}})
 }
 
 // vary parses an argument of --vary.
-func (list *overrides) vary(arg string) error {
+func (f *runFlags) vary(arg string) error {
 	key, text, _ := strings.Cut(arg, "=")
-	values := splitValues(text)
+	values := request.SplitValues(text)
 	if len(values) == 0 {
 		return fmt.Errorf("--vary %q is not of the form SETTING=A,B", arg)
 	}
-	return list.add(override{key: key, values: values, varies: true, words: []string{"--vary", arg}})
-}
-
-// splitValues splits a list of values, which is one line of CSV.
-func splitValues(text string) []string {
-	reader := csv.NewReader(strings.NewReader(text))
-	reader.LazyQuotes = true
-	values, _ := reader.Read() // with lazy quotes, only an empty line is an error
-	return values
+	return f.addSetting(request.Setting{Key: key, Values: values, Varies: true})
 }
 
 // settingFlag is the flag for one setting. A single value acts like --set, and a list like --vary.
 type settingFlag struct {
-	setting   setting.Setting
-	cmd       *cobra.Command
-	overrides *overrides
+	setting setting.Setting
+	cmd     *cobra.Command
+	add     func(request.Setting) error
 }
 
 // String returns the default, which applies unless an experiment has another value.
@@ -90,16 +62,16 @@ func (f settingFlag) Type() string { return f.setting.Type() }
 
 func (f settingFlag) Set(text string) error {
 	name := f.setting.Name
-	values := splitValues(text)
+	values := request.SplitValues(text)
 	isList := len(values) > 1
 	switch {
 	case len(values) == 0:
 		return fmt.Errorf("--%s requires a value", name)
 	case isList && f.cmd.Flags().Lookup("vary") == nil:
 		return fmt.Errorf("%s takes one value for --%s, not %d; to compare them, use: %s run --%[2]s %[5]s",
-			f.cmd.Name(), name, len(values), f.cmd.Root().Name(), cli.ShellQuote(text))
+			f.cmd.Name(), name, len(values), f.cmd.Root().Name(), printable.ShellQuote(text))
 	}
-	return f.overrides.add(override{key: name, values: values, varies: isList, words: []string{"--" + name, text}})
+	return f.add(request.Setting{Key: name, Values: values, Varies: isList, HasFlag: true})
 }
 
 func (f settingFlag) forNodes(key string) pflag.Value {
@@ -142,7 +114,7 @@ func (f *runFlags) addSettingFlags(cmd *cobra.Command, groups ...cli.FlagGroup) 
 	}
 	var remaining []setting.Setting
 	for _, s := range new(experiment.DefaultSettings(experiment.NewRegistry())).All() {
-		value := settingFlag{setting: s, cmd: cmd, overrides: &f.overrides}
+		value := settingFlag{setting: s, cmd: cmd, add: f.addSetting}
 		cmd.Flags().VarP(value, s.Name, settingShorthands[s.Name], s.Usage)
 		listsIt := func(g cli.FlagGroup) bool { return g.Scope != cli.ShortHelp && slices.Contains(g.Flags, s.Name) }
 		if !slices.ContainsFunc(groups, listsIt) {

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/request"
 )
 
 func TestEverySettingIsAFlag(t *testing.T) {
@@ -18,10 +19,11 @@ func TestEverySettingIsAFlag(t *testing.T) {
 	overview := newOverviewCommand(targets)
 	for _, s := range new(experiment.DefaultSettings(targets)).All() {
 		for text, values := range map[string][]string{"a": {"a"}, `"a,b"`: {"a,b"}, "b,c": {"b", "c"}} {
-			f.overrides = nil
+			f.given.Settings = nil
 			words := []string{"--" + s.Name, text}
 			require.NoError(t, run.ParseFlags(words))
-			assert.Equal(t, overrides{{key: s.Name, values: values, varies: len(values) > 1, words: words}}, f.overrides)
+			want := request.Setting{Key: s.Name, Values: values, Varies: len(values) > 1, HasFlag: true}
+			assert.Equal(t, []request.Setting{want}, f.given.Settings)
 		}
 		assert.NoError(t, overview.ParseFlags([]string{"--" + s.Name, "a"}))
 	}
@@ -33,8 +35,8 @@ func TestSettingFlagsAreRecordedOnceAndInOrder(t *testing.T) {
 	cmd := f.command()
 	require.NoError(t, cmd.ParseFlags(strings.Fields(
 		`-c64 -d 3s --tls off,on --vary nodes=1,3 --batching greedy,none --server-bin "a,b" --set op=get`)))
-	assert.Equal(t, "--duration 3s --clients 64 --tls off,on --vary nodes=1,3 --batching greedy,none "+
-		`--server-bin "a,b" --set op=get`, strings.Join(f.reproduceCommand(cmd)[1:], " "))
+	assert.Equal(t, "run --clients 64 --tls off,on --vary nodes=1,3 --batching greedy,none "+
+		`--server-bin "a,b" --set op=get --duration 3s`, strings.Join(f.newRequest(cmd, "").Words()[1:], " "))
 }
 
 func TestSettingFlagErrors(t *testing.T) {

@@ -28,7 +28,7 @@ func TestSimulationRejectsWhatNeedsRealTime(t *testing.T) {
 		{file: "vary: {gomaxprocs: [1, 2]}", flags: "--gomaxprocs 1,2", want: "gomaxprocs=1,2 has no effect"},
 		{file: "fixed: {memory-limit: 1GiB}", flags: "--memory-limit 1GiB", want: "memory-limit=1GiB has no effect"},
 		{file: "fixed: {gogc@2: 50}", flags: "--set gogc@2=50", want: "topology=multi-process"},
-		{file: "fixed: {server-bin: old}", flags: "--server-bin old", want: "server-bin=old has no effect"},
+		{flags: "--server-bin old", want: "server-bin=old has no effect"},
 		{file: "fixed: {target: etcd}", flags: "--target etcd", want: "does not support topology=simulated"},
 		{file: "fixed: {events: pause leader at 1s for 100ms}", want: "pausing a node requires topology=multi-process"},
 		{file: "metric: memory", flags: "--metric memory", want: "metric memory requires topology=multi-process"},

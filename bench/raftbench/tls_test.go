@@ -45,7 +45,7 @@ func TestTLSFlags(t *testing.T) {
 		run := []string{"run", file, "--endpoints", address, "--out", dir, "--no-profiles"}
 		code, _, stderr := raftbench(t.Context(), slices.Concat(run, flags)...)
 		if assert.Equal(try, exitDone, code, stderr) {
-			assert.Subset(t, readRun(t, dir).Command, flags)
+			assert.Subset(t, readRun(t, dir).Request.Words(), flags)
 		}
 	})
 }

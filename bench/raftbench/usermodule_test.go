@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"raftlab/internal/cli"
+	"raftlab/internal/printable"
 )
 
 // userModule is the directory of a Go module that imports raftlab.
@@ -33,7 +33,7 @@ func (m *userModule) write(name, content string) {
 // run runs documented commands line by line, and returns the output of the last line.
 func (m *userModule) run(commands string) string {
 	m.t.Helper()
-	commands = strings.ReplaceAll(commands, "/path/to/raftlab", cli.ShellQuote(m.repository))
+	commands = strings.ReplaceAll(commands, "/path/to/raftlab", printable.ShellQuote(m.repository))
 	var out []byte
 	for line := range strings.SplitSeq(commands, "\n") {
 		cmd := exec.CommandContext(m.t.Context(), "sh", "-c", line)

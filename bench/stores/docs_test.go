@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/results"
-	"raftlab/internal/cli"
+	"raftlab/internal/printable"
 )
 
 // codeBlock returns the first block of a language below a heading of docs/stores.md.
@@ -25,7 +25,7 @@ func codeBlock(t *testing.T, heading, language string) string {
 	match := regexp.MustCompile("(?s)\n## " + heading + "\n.*?```" + language + "\n(.*?)\n```").FindSubmatch(page)
 	require.NotNil(t, match, heading)
 	if language == "sh" {
-		root = cli.ShellQuote(root)
+		root = printable.ShellQuote(root)
 	}
 	return strings.ReplaceAll(string(match[1]), "/path/to/raftlab", root)
 }
@@ -34,7 +34,7 @@ func codeBlock(t *testing.T, heading, language string) string {
 func runCommands(t *testing.T, dir, commands string) *results.Run {
 	t.Helper()
 	out := filepath.Join(t.TempDir(), "run")
-	commands += " --clients 4 --repetitions 1 --warmup 100ms --duration 1s --out " + cli.ShellQuote(out)
+	commands += " --clients 4 --repetitions 1 --warmup 100ms --duration 1s --out " + printable.ShellQuote(out)
 	cmd := exec.CommandContext(t.Context(), "sh", "-exc", commands)
 	cmd.Dir = dir
 	output, err := cmd.CombinedOutput()

@@ -1,4 +1,4 @@
-// Package printable keeps text from files and servers from controlling the user's terminal.
+// Package printable keeps text from files and servers from controlling the user's terminal or shell.
 //
 // It treats the characters for bidirectional text as control characters too, because they could
 // reorder the figures that follow them.

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"raftlab/internal/cli"
+	"raftlab/internal/printable"
 	"raftlab/internal/process"
 )
 
@@ -135,7 +136,7 @@ func (r *Recording) Stop() error {
 // ViewCommand returns a shell command that opens the file in a browser.
 func (r *Recording) ViewCommand() string {
 	if r.kind == "trace" {
-		return "go tool trace " + cli.ShellQuote(r.Path)
+		return "go tool trace " + printable.ShellQuote(r.Path)
 	}
-	return "go tool pprof -http=: " + cli.ShellQuote(r.Path)
+	return "go tool pprof -http=: " + printable.ShellQuote(r.Path)
 }

@@ -33,7 +33,7 @@ func (m *Matrix) checkBaseline() error {
 		return nil
 	}
 	const reason = "no variant matches the baseline"
-	if len(m.experiment.Overridden) == 0 {
+	if !m.experiment.hasOverrides() {
 		return results.Usagef(reason)
 	}
 	m.skip(m.experiment.Baseline.Map(), reason+", so the first one takes its place")

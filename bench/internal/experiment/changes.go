@@ -158,7 +158,7 @@ func (m *Matrix) WithChanges(changes []Change) (derived *Matrix, ids []string) {
 // addChange adds the variant for a change of the baseline's settings. It returns its ID, or "" if the change
 // is infeasible or leads to a variant that exists.
 func (m *Matrix) addChange(base Settings, change Change) string {
-	changed, err := base.With(change.Fields...)
+	changed, err := m.experiment.applyChange(base, change)
 	if effective := changed.Effective(); err != nil || effective.HasOversizedValues() {
 		return ""
 	}
@@ -177,4 +177,18 @@ func (m *Matrix) addChange(base Settings, change Change) string {
 	given := slices.Sorted(maps.Keys(m.experiment.Fixed.Map()))
 	v.Change = &results.Change{Role: change.Role, Obsolete: slices.DeleteFunc(given, changed.Uses)}
 	return v.ID
+}
+
+// applyChange returns the settings that the user would get with a change. They include those of the presets that
+// were skipped, but to which the change gives an effect.
+func (e *Experiment) applyChange(base Settings, change Change) (Settings, error) {
+	skipped := slices.DeleteFunc(e.Presets.skippedFields(), func(f Field) bool {
+		return MissingNodesReason(f.Key, base.Cluster.Nodes) != ""
+	})
+	whole, err := base.With(slices.Concat(skipped, change.Fields)...)
+	if err != nil {
+		return whole, err
+	}
+	revived := slices.DeleteFunc(skipped, func(f Field) bool { return whole.noEffectReason(f.Key) != "" })
+	return base.With(slices.Concat(revived, change.Fields)...)
 }

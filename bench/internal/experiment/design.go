@@ -68,9 +68,9 @@ func (m *Matrix) checkPairs() error {
 		q.Pairs = []design.Pair{p}
 		switch {
 		case slices.ContainsFunc(m.designFor(q).Groups, func(g results.Group) bool { return len(g.Pairs) > 0 }):
-		case len(e.Overridden) == 0:
+		case !e.hasOverrides():
 			return results.Usagef(`"pairs" compares %[1]s=%[2]s with %[1]s=%[3]s, but %[4]s`, p.Axis, p.From, p.To, reason)
-		case len(e.InFile) > 0:
+		case e.IsUsersFile:
 			m.skip(map[string]string{p.Axis: p.From + "," + p.To}, "the pair is not stated, because "+reason)
 		}
 	}

@@ -35,7 +35,7 @@ func (m *Matrix) checkGivenValues(candidates []candidate) error {
 func (e *Experiment) givenValues() []Axis {
 	given := slices.Concat(e.Alternatives...)
 	for _, f := range e.Fixed {
-		isReplacedByFlag := slices.Contains(e.Overridden, f.Key) && slices.Contains(e.axisKeys(), f.Key)
+		isReplacedByFlag := e.isOverridden(f.Key) && slices.Contains(e.axisKeys(), f.Key)
 		if !isReplacedByFlag {
 			given = append(given, Axis{Key: f.Key, Values: []string{f.Value}})
 		}

@@ -11,6 +11,7 @@ import (
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/cli"
+	"raftlab/internal/printable"
 )
 
 //go:embed experiments/*.yaml presets/*.yaml
@@ -58,7 +59,8 @@ func Load(name string, targets *driver.Registry) (*Experiment, error) {
 		return nil, &results.UsageError{Err: err}
 	}
 	if _, err := parsePreset(source, name, targets); err == nil {
-		return nil, results.Usagef("%s is a preset, not an experiment; apply it with --preset %s", name, cli.ShellQuote(name))
+		return nil, results.Usagef("%s is a preset, not an experiment; apply it with --preset %s",
+			name, printable.ShellQuote(name))
 	}
 	return Parse(source, name, targets)
 }

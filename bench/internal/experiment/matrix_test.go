@@ -218,6 +218,7 @@ func drawExperiment(t *rapid.T) *Experiment {
 	}
 
 	e := &Experiment{
+		Origins: map[string]Origin{},
 		targets: targets,
 		Name:    "random",
 		Metric:  results.MetricThroughput,

@@ -41,29 +41,21 @@ type Measure struct {
 	WarmupRange, DurationRange load.LengthRange
 	// Repetitions is the number of times that each variant is measured.
 	Repetitions int `setting:"repetitions" min:"1" max:"1000" usage:"number of times to measure each variant; most comparisons need at least 4 for a confidence interval"`
-	// FixedRepetitions reports that the user chose Repetitions.
-	FixedRepetitions bool
 	// Slices is LongSlices to rule short time slices out, or NoSlices to measure the variants one at a
 	// time. Otherwise a study uses short slices wherever they are known to give the same ratios.
 	Slices string `setting:"slices" values:"auto,long,off" usage:"length of the time slices in which closed loops on raftkv are interleaved, unless a link or a disk is emulated. auto: short slices, which give narrower confidence intervals, for throughput comparisons with storage=memory; long: always long slices; off: each trial runs alone and without pause"`
 	// Interval is the resolution of the time series, or 0 for the default; see SeriesInterval.
 	Interval time.Duration `setting:"interval" min:"0|10ms" max:"1h" usage:"resolution of the time series (default: a tenth of the measurement window, between 50ms and 1s, or longer if that would give more than 600 points)"`
 	// ProfileDuration is the window of the extra trials that capture profiles, in whole seconds. If
-	// it is 0, no profiles are captured. Unless FixedProfileDuration is set, it is only the limit of a
+	// it is 0, no profiles are captured. Unless the user chose it, it is only the limit of a
 	// window that depends on the leader's CPU usage.
 	ProfileDuration time.Duration `setting:"profile-duration" min:"0|1s" max:"1h" usage:"length of the trials that capture pprof profiles, in whole seconds; unless it is set explicitly, it is an upper limit and the length of a CPU profile depends on the leader's CPU usage (0: no profiles)"`
-	// FixedProfileDuration reports that the user chose ProfileDuration.
-	FixedProfileDuration bool
 	// ProfileVariants is ProfilePair to profile the pair that decides the result,
 	// ProfileBaseline for its baseline alone, or ProfileAll.
 	ProfileVariants string `setting:"profile-variants" values:"baseline,pair,all" usage:"variants to profile. pair: the two that decide the result; baseline: only the baseline of that pair; all: every variant"`
-	// FixedProfileVariants reports that the user chose ProfileVariants.
-	FixedProfileVariants bool
 	// ProfileKind is what the processes record during the window of a trial that takes profiles, such as
 	// [results.ProfileCPU].
 	ProfileKind string `setting:"profile-kind" values:"cpu,mutex,block,trace" usage:"what the nodes record during the whole window of a trial that takes profiles. cpu: CPU time; mutex: who holds the locks that others wait for; block: where goroutines wait; trace: an execution trace"`
-	// FixedProfileKind reports that the user chose ProfileKind.
-	FixedProfileKind bool
 }
 
 // Validate returns a *setting.Error for the first value that a run could not use as it is.

@@ -6,7 +6,7 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/results"
-	"raftlab/internal/cli"
+	"raftlab/internal/printable"
 )
 
 // UnsupportedError says that a run asks another store for something that only raftkv supports.
@@ -43,7 +43,7 @@ func (e *Experiment) checkOtherStores(candidates []candidate) error {
 // raftkvOnlyRequest returns the first flag or setting of a candidate that only raftkv supports, or "".
 func (e *Experiment) raftkvOnlyRequest(c candidate) string {
 	s := &c.settings
-	assignment := func(key string) string { return key + "=" + cli.ShellQuote(s.Get(key)) }
+	assignment := func(key string) string { return key + "=" + printable.ShellQuote(s.Get(key)) }
 	switch condition := slices.IndexFunc(conditionSettings, c.hasCondition); {
 	case s.isExternal():
 		return "--endpoints"

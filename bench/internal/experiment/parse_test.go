@@ -46,6 +46,7 @@ func TestParse(t *testing.T) {
 			ProfileKind:     "cpu",
 			ProfileVariants: ProfilePair,
 		},
+		Origins: map[string]Origin{},
 	}
 	assert.Empty(t, cmp.Diff(want, parse(t, sampleYAML), cmpopts.IgnoreUnexported(Experiment{})), "(-want +got)")
 }

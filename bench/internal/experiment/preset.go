@@ -62,6 +62,19 @@ func (list Presets) Fields() Fields {
 	return fields
 }
 
+// skippedFields returns the settings that have been skipped.
+func (list Presets) skippedFields() Fields {
+	var fields Fields
+	for _, p := range list {
+		for _, s := range p.Skipped {
+			for _, key := range slices.Sorted(maps.Keys(s.Params)) {
+				fields = append(fields, Field{Key: key, Value: s.Params[key]})
+			}
+		}
+	}
+	return fields
+}
+
 // Skip skips each setting for which reasonFor returns a reason.
 func (list Presets) Skip(reasonFor func(key string) string) {
 	for i := range list {
@@ -114,7 +127,7 @@ func MissingNodesReason(key string, nodes int) string {
 	return ""
 }
 
-// SetPresets implements --preset: it calls [Experiment.Set] for each setting of a result of
+// SetPresets implements --preset: it is like [Experiment.Set] for each setting of a result of
 // [Presets.Resolve]. Errors are of type *results.UsageError.
 func (e *Experiment) SetPresets(list Presets) error {
 	e.Presets = slices.Clone(list)
@@ -126,7 +139,7 @@ func (e *Experiment) SetPresets(list Presets) error {
 		}
 	}
 	for _, f := range list.Fields() {
-		if err := e.Set(f.Key, f.Value); err != nil {
+		if err := e.set(f.Key, f.Value, FromPreset); err != nil {
 			return err
 		}
 	}

@@ -12,8 +12,10 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/request"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/cli"
+	"raftlab/internal/printable"
 	"raftlab/kv/setting"
 )
 
@@ -49,7 +51,7 @@ func parsePreset(source []byte, name string, targets *driver.Registry) (results.
 	if err != nil {
 		return results.Preset{}, &results.UsageError{Where: name, Err: err}
 	}
-	preset := results.Preset{Name: name, Settings: settings}
+	preset := results.Preset{Preset: request.Preset{Name: name, Settings: settings}}
 	firstLine, _, _ := strings.Cut(string(source), "\n")
 	if comment, ok := strings.CutPrefix(firstLine, "#"); ok {
 		preset.Description = strings.TrimSuffix(strings.TrimSpace(comment), ".")
@@ -89,6 +91,9 @@ func parsePresetSettings(source []byte, targets *driver.Registry) (map[string]st
 
 // presetValue validates the value of one setting, and returns it in canonical form.
 func presetValue(key string, n *yaml.Node, targets *driver.Registry) (string, error) {
+	if err := checkAllowedInFile(targets, key); err != nil {
+		return "", err
+	}
 	var values stringList
 	switch err := n.Decode(&values); {
 	case slices.Contains(documentKeys, key):
@@ -97,7 +102,7 @@ func presetValue(key string, n *yaml.Node, targets *driver.Registry) (string, er
 		return "", fmt.Errorf("%s must have a single value", key)
 	case len(values) > 1:
 		return "", fmt.Errorf("%s must have a single value; to compare several, use --vary %s",
-			key, cli.ShellQuote(key+"="+strings.Join(values, ",")))
+			key, printable.ShellQuote(key+"="+strings.Join(values, ",")))
 	}
 	value, err := canonical(targets, key, values[0])
 	if err != nil {

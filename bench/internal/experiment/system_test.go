@@ -93,7 +93,7 @@ func TestExpandWithSystems(t *testing.T) {
 func TestSkippedOmitsRaftkvSettings(t *testing.T) {
 	registerSystems(t)
 	e := parse(t, "name: x\nvary: {election-ticks: [10, 20], large-value-size: [1, 1KiB]}")
-	e.InFile = nil // as in a built-in experiment
+	clear(e.Origins) // as in a built-in experiment
 	require.NoError(t, e.Set("target", "mystore"))
 	m := mustExpand(t, e)
 	assert.NotEmpty(t, m.Skipped)

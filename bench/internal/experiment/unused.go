@@ -42,14 +42,11 @@ func (m *Matrix) checkUsed(candidates []candidate, key, value string) error {
 	}
 
 	e := m.experiment
-	overridden := slices.Contains(e.Overridden, key) && !e.Presets.Fields().has(key)
 	origin := "experiment " + e.Name + ": "
-	if overridden {
+	if e.Origins[key] == FromFlag {
 		origin = ""
 	}
-	// A flag such as --endpoints can make a setting in a file ineffective, which is not a mistake in
-	// that file.
-	isMistake := overridden || e.IsExplicit(key) && len(e.Overridden) == 0
+	isMistake := e.IsMistake(key)
 
 	s := &candidates[0].settings
 	switch {

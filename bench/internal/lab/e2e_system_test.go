@@ -75,7 +75,7 @@ func (s *slowStore) Close() error { return nil }
 
 // asBuiltIn makes the values of an experiment count as defaults that the user did not set.
 func asBuiltIn(o *options) {
-	o.experiment.InFile = nil
+	o.experiment.Origins = map[string]experiment.Origin{"repetitions": experiment.FromFlag}
 	o.experiment.Measure.WarmupRange = experiment.AnyLength()
 }
 

@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -83,7 +84,7 @@ func executeSource(t *testing.T, source string, change func(*options)) (*results
 	e, err := experiment.Parse([]byte(source), "test.yaml", targets)
 	require.NoError(t, err)
 	e.Measure.FixDuration(e.Measure.Duration)
-	e.Measure.FixedRepetitions = true
+	require.NoError(t, e.SetMeasure("repetitions", strconv.Itoa(e.Measure.Repetitions)))
 	m, err := experiment.Expand(e)
 	require.NoError(t, err)
 

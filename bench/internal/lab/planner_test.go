@@ -108,7 +108,11 @@ func TestHeapWarmupFollowsMemoryLimit(t *testing.T) {
 
 // The heaps of two builds get the same amount of data, whatever their speed.
 func TestBuildsGetTheSameHeapWarmup(t *testing.T) {
-	p := newTestPlanner(t, "fixed: {value-size: 4MiB}\nvary: {server-bin: [old/raftkv, new/raftkv]}")
+	e := newTestPlanner(t, "fixed: {value-size: 4MiB}").experiment
+	require.NoError(t, e.SetVary(results.ServerBinKey, []string{"old/raftkv", "new/raftkv"}))
+	m, err := experiment.Expand(e)
+	require.NoError(t, err)
+	p := NewPlanner(e, m, 0)
 	puts := p.heapWarmupPuts(&p.matrix.Variants[0].Settings)
 	assert.Positive(t, puts)
 	assert.Equal(t, puts, p.heapWarmupPuts(&p.matrix.Variants[1].Settings))

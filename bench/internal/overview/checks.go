@@ -10,7 +10,7 @@ import (
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/results"
-	"raftlab/internal/cli"
+	"raftlab/internal/printable"
 )
 
 // maxPartWarnings keeps warnings from pushing the results off the screen.
@@ -163,12 +163,12 @@ func paths(o *Overview) []doc.Command {
 	var paths []doc.Command
 	dir := results.ShortPath(o.Dir)
 	if _, err := os.Stat(filepath.Join(dir, report.HTMLFile)); err == nil { // an overview that was killed has no page
-		paths = append(paths, doc.Command{Purpose: "Report", Line: cli.ShellQuote(filepath.Join(dir, report.HTMLFile))})
+		paths = append(paths, doc.Command{Purpose: "Report", Line: printable.ShellQuote(filepath.Join(dir, report.HTMLFile))})
 	}
 	if r := o.Runs[ThroughputID]; r != nil && r.LeaderProfileDir() != "" {
 		profile := filepath.Join(r.LeaderProfileDir(), results.CPUProfileFile)
 		if below, err := filepath.Rel(o.Dir, profile); err == nil {
-			line := report.PprofViewer + " " + cli.ShellQuote(filepath.Join(dir, below))
+			line := report.PprofViewer + " " + printable.ShellQuote(filepath.Join(dir, below))
 			paths = append(paths, doc.Command{Purpose: "Profile", Line: line})
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"raftlab/bench/internal/request"
 	"raftlab/bench/internal/results"
 )
 
@@ -13,7 +14,8 @@ import (
 func TestNoiseGetsOneLine(t *testing.T) {
 	o := saveOverview(t, t.TempDir(), ThroughputID, BatchingID, ChunkSizeID)
 	for _, r := range o.Reports() {
-		r.Run.Command = []string{"bin/raftbench", "run", r.Run.Experiment.Name, "--repetitions", "12", "--tls", "on"}
+		r.Run.Request = request.Request{Program: "bin/raftbench", Experiment: r.Run.Experiment.Name}.
+			WithMeasure("repetitions", "12").WithSetting("tls", "on")
 	}
 	quiet := o.Digest().Text()
 	assert.NotContains(t, quiet, "Noise may")
@@ -23,7 +25,7 @@ func TestNoiseGetsOneLine(t *testing.T) {
 	o.Runs[ThroughputID].Summary.Warnings.Add(results.WarnBusyMachine.New())
 	o.Runs[ChunkSizeID].Summary.Warnings.Add(results.WarnControlInconclusive.New(), short)
 	const command = "bin/raftbench run throughput --tls on --repetitions 24; " +
-		"bin/raftbench run chunk-size-short --repetitions 12 --tls on --duration 3s"
+		"bin/raftbench run chunk-size-short --tls on --duration 3s --repetitions 12"
 	const line = `Noise may affect "Throughput and latency" and "Chunk size". To measure again:  ` + command
 	assert.Equal(t, strings.Replace(quiet, "\nSummary", line+"\n\nSummary", 1), o.Digest().Text())
 

@@ -6,13 +6,15 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"raftlab/bench/internal/request"
 	"raftlab/bench/internal/results"
 )
 
 func TestEachPartNamesWhatItsPresetsSkip(t *testing.T) {
 	o := saveOverview(t, t.TempDir(), ThroughputID, BatchingID)
 	for id, key := range map[string]string{ThroughputID: "cores", BatchingID: "sync"} {
-		p := results.Preset{Name: "mine", Description: "Our hosts", Settings: map[string]string{key: "x"}}
+		p := results.Preset{Preset: request.Preset{Name: "mine", Description: "Our hosts"}}
+		p.Settings = map[string]string{key: "x"}
 		p.Skip(key, "no effect")
 		o.Runs[id].Run.Presets = []results.Preset{p}
 	}
@@ -26,6 +28,6 @@ func TestEachPartNamesWhatItsPresetsSkip(t *testing.T) {
 func TestLongHeaderIsWrapped(t *testing.T) {
 	o := saveOverview(t, t.TempDir(), ThroughputID)
 	long := strings.Repeat("word ", 30)
-	o.Runs[ThroughputID].Run.Presets = []results.Preset{{Name: "mine", Description: long + "end"}}
+	o.Runs[ThroughputID].Run.Presets = []results.Preset{{Preset: request.Preset{Name: "mine", Description: long + "end"}}}
 	assert.NotContains(t, o.Digest().Text(), long)
 }

@@ -13,7 +13,7 @@ import (
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
-	"raftlab/internal/cli"
+	"raftlab/internal/printable"
 )
 
 // ownLoadArgs is an example for users to adapt to their own system. A slow disk makes it quick to
@@ -28,10 +28,7 @@ func summarySection(o *Overview) doc.Section {
 			choices.Items = append(choices.Items, doc.Property{Name: part.topic, Value: o.summarize(part)})
 		}
 	}
-	program := "raftbench"
-	if command := o.Reports()[0].Run.Command; len(command) > 0 {
-		program = cli.ShellQuote(command[0])
-	}
+	program := printable.ShellQuote(cmp.Or(o.Reports()[0].Run.Request.Program, "raftbench"))
 	return doc.Section{ID: "summary", Title: "Summary", Blocks: []doc.Block{
 		choices,
 		doc.Section{Blocks: []doc.Block{

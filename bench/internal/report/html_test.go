@@ -17,6 +17,7 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/design"
+	"raftlab/bench/internal/request"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/testsupport/runtest"
 	"raftlab/internal/testutil"
@@ -88,7 +89,7 @@ func TestInjection(t *testing.T) {
 	run.Experiment.Question = attack
 	run.Experiment.Source = attack
 	run.Experiment.Axes = append(run.Experiment.Axes, attack)
-	run.Command = []string{attack}
+	run.Request = request.Request{Program: attack}.WithSetting(attack, attack)
 	run.Environment.CPU = attack
 	run.Skipped = []results.Skipped{{Params: map[string]string{attack: attack}, Reason: attack}}
 	for i := range run.Trials {

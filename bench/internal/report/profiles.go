@@ -16,7 +16,7 @@ import (
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
-	"raftlab/internal/cli"
+	"raftlab/internal/printable"
 )
 
 // PprofViewer is the command that opens profiles in a browser.
@@ -312,7 +312,7 @@ func pprofCommand(r *Report, variant string) string {
 			file := path.Base(name)
 			isWanted := file == results.CPUProfileFile && (t.LeaderProfile == nil || t.LeaderProfile.Dir == dir)
 			if p := profilePath(r.Dir, dir, file); isWanted && p != "" {
-				paths = append(paths, cli.ShellQuote(p))
+				paths = append(paths, printable.ShellQuote(p))
 			}
 		}
 	}
@@ -343,7 +343,7 @@ func diffCommand(runDir string, p *analysis.Profiles) string {
 	if baseline == "" || variant == "" {
 		return ""
 	}
-	return PprofViewer + " -diff_base " + cli.ShellQuote(baseline) + " " + cli.ShellQuote(variant)
+	return PprofViewer + " -diff_base " + printable.ShellQuote(baseline) + " " + printable.ShellQuote(variant)
 }
 
 // profileSteps returns, for each run, the command that opens the CPU profile of its baseline's leader.
@@ -368,7 +368,7 @@ func profileSteps(reports []*Report) []doc.Command {
 			name += fmt.Sprintf(" (only %d samples)", leader.Samples)
 		}
 		file := filepath.Join(dir, results.CPUProfileFile)
-		line := PprofViewer + " " + cli.ShellQuote(file)
+		line := PprofViewer + " " + printable.ShellQuote(file)
 		steps = append(steps, doc.Command{Purpose: name, Line: line})
 	}
 	return steps

@@ -6,7 +6,7 @@ import (
 
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/results"
-	"raftlab/internal/cli"
+	"raftlab/internal/printable"
 )
 
 // recordings describes the kinds of profile that a report does not analyze, and only points to.
@@ -42,7 +42,7 @@ func recordingCommands(r *Report, variant string) []doc.Command {
 			if location := profilePath(r.Dir, dir, file); location != "" {
 				commands = append(commands, doc.Command{
 					Purpose: recording.name,
-					Line:    recording.viewer + " " + cli.ShellQuote(location),
+					Line:    recording.viewer + " " + printable.ShellQuote(location),
 				})
 			}
 		}

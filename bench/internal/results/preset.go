@@ -4,18 +4,16 @@ import (
 	"slices"
 	"strings"
 
+	"raftlab/bench/internal/request"
 	"raftlab/internal/printable"
 )
 
 // Preset is a file of settings that was given with --preset, and what became of them.
 type Preset struct {
-	// Name is the name of a built-in preset, or the path of a file.
-	Name string `json:"name"`
-	// Description is the comment in the first line of the file, if it has one.
-	Description string `json:"description,omitempty"`
-	// Settings holds the values that apply. It lacks those that a later preset or a flag has replaced,
-	// and the skipped ones.
-	Settings map[string]string `json:"settings"`
+	// Preset has the values that apply. It lacks those that a later preset or a flag has replaced, and the
+	// skipped ones.
+	request.Preset
+
 	// Skipped holds the settings that have no effect, with one entry for each reason.
 	Skipped []Skipped `json:"skipped,omitempty"`
 	// FixedAxes lists the keys of Settings that the experiment would otherwise have varied.

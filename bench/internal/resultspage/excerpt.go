@@ -21,9 +21,7 @@ type excerpt struct {
 func newExcerpt(r *report.Report) excerpt { return excerpt{r: r, groups: groupsOf(r)} }
 
 // Command returns the shell command that repeats the run, as plain text.
-func (e excerpt) Command() string {
-	return printable.Line(strings.Join(report.CommandWithout(e.r, "--out"), " "))
-}
+func (e excerpt) Command() string { return printable.Line(e.r.Run.Request.String()) }
 
 // Trials says how often and for how long each variant was measured.
 func (e excerpt) Trials() string { return e.r.Conditions().Trials }

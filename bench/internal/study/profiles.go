@@ -37,8 +37,7 @@ func (r *Repetitions) profileCount() int {
 	}
 	// These metrics time a single event. It is too short for a profile, and not bound by the CPU.
 	timesEvent := r.Runner.Matrix.Design.IsAbout(results.MetricDowntime, results.MetricCatchUp)
-	isRequested := measure.FixedProfileDuration || measure.FixedProfileKind || measure.FixedProfileVariants
-	if timesEvent && !isRequested {
+	if timesEvent && !r.Runner.Experiment.AsksForProfiles() {
 		return 0
 	}
 	if measure.ProfileVariants == experiment.ProfileBaseline {
@@ -51,7 +50,7 @@ func (r *Repetitions) profileCount() int {
 // the given number of cores busy. cores is 0 if that is unknown.
 func (r *Repetitions) profileWindow(v *experiment.Variant, cores float64) time.Duration {
 	measure := r.Options
-	if measure.FixedProfileDuration {
+	if r.Runner.Experiment.IsExplicit("profile-duration") {
 		return measure.ProfileDuration
 	}
 	seconds := measure.Duration.Seconds()
@@ -113,7 +112,7 @@ func (r *Repetitions) profileJobs() []lab.Job {
 			Window: r.profileWindow(v, analysis.LeaderCores(runner.Run, id)),
 		}
 		job := lab.Job{Variant: v, Kind: results.TrialProfile, Profile: options}
-		if !r.Options.FixedProfileDuration { // the end of a catch-up must not cut a given length short
+		if !runner.Experiment.IsExplicit("profile-duration") { // the end of a catch-up must not cut a given length short
 			job.Focus = runner.Matrix.Design.GroupOf(id).Goal.Focus
 		}
 		jobs = append(jobs, job)

@@ -3,6 +3,7 @@ package study_test
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -128,7 +129,7 @@ func TestSingleRepetitionIsWarnedOfOnlyIfChosen(t *testing.T) {
 	assert.False(t, r.Plan().Warnings.Has(results.WarnFewRepetitions))
 
 	e, m := expandWith(t, "chunking-short")
-	e.Measure.FixedRepetitions = true
+	require.NoError(t, e.SetMeasure("repetitions", strconv.Itoa(e.Measure.Repetitions)))
 	r = study.NewRunner(compare.Study{}, study.NewRun(e, m), e, m)
 	assert.True(t, r.Plan().Warnings.Has(results.WarnFewRepetitions))
 }
@@ -237,7 +238,7 @@ func TestTimeLeftFollowsEachVariant(t *testing.T) {
 func TestBuiltinExperimentsHaveEnoughRepetitions(t *testing.T) {
 	for _, name := range []string{"quick", "chunk-size", "chunk-size-short", "reads", "wan", "failover", "batching"} {
 		e, m := expandWith(t, name)
-		e.Measure.FixedRepetitions = true
+		require.NoError(t, e.SetMeasure("repetitions", strconv.Itoa(e.Measure.Repetitions)))
 		assert.Empty(t, study.NewRunner(compare.Study{}, study.NewRun(e, m), e, m).Plan().Warnings, name)
 	}
 }

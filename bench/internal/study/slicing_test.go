@@ -2,11 +2,13 @@ package study_test
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/lab"
@@ -102,7 +104,9 @@ func TestAdaptRepetitions(t *testing.T) {
 		if tt.explicit == "duration" {
 			e.Measure.FixDuration(tt.given.Duration)
 		}
-		e.Measure.FixedRepetitions = tt.explicit == "repetitions"
+		if tt.explicit == "repetitions" {
+			require.NoError(t, e.SetMeasure("repetitions", strconv.Itoa(e.Measure.Repetitions)))
+		}
 		given := e.Measure
 		options := study.NewRunner(compare.Study{}, study.NewRun(e, m), e, m).Plan().Options
 		assert.Equal(t, given, e.Measure, "the experiment is unchanged")

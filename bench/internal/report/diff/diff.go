@@ -16,7 +16,7 @@ import (
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
-	"raftlab/internal/cli"
+	"raftlab/internal/printable"
 )
 
 const driftNote = "A machine's speed changes between runs. For a verdict, compare within one run, with --vary."
@@ -176,7 +176,8 @@ func profilesSection(pairs []pair) doc.Section {
 		if a == "" || b == "" || sharedA != sharedB {
 			continue
 		}
-		line := fmt.Sprintf("%s -diff_base \\\n  %s \\\n  %s", report.PprofViewer, cli.ShellQuote(a), cli.ShellQuote(b))
+		line := fmt.Sprintf("%s -diff_base \\\n  %s \\\n  %s",
+			report.PprofViewer, printable.ShellQuote(a), printable.ShellQuote(b))
 		commands = append(commands, doc.Paragraph{Text: p.name}, doc.Code(line))
 	}
 	if commands == nil {

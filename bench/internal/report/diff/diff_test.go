@@ -63,7 +63,7 @@ func TestTwoLoads(t *testing.T) {
 	b.Variants[0].Server = "3c721a1821f3"
 	b.Environment.Cores = 8
 	b.Trials[0].WindowS = 4
-	b.Command = append(b.Command, "--warmup", "5s")
+	b.Request = b.Request.WithMeasure("warmup", "5s")
 	const leaderDir = "pprof/v01/leader"
 	for dir, run := range map[string]*results.Run{"a": a, "my b": b} {
 		run.Trials[0].LeaderProfile = &results.CPUProfile{Dir: leaderDir}
@@ -143,14 +143,15 @@ func TestSettingOfSomeNodesIsADifference(t *testing.T) {
 func TestOptionsAreDifferences(t *testing.T) {
 	a := newRun("mine", 1000, 1)
 	b := newRun("mine", 1000, 1)
-	a.Command = []string{"raftbench", "run", "mine.yaml", "--out", "a", "--verify=false", "--warmup", "30s"}
-	b.Command = []string{"raftbench", "run", "mine.yaml", "--format", "json", "--out", "b", "--link-delay@2", "0s"}
+	a.Request = a.Request.WithMeasure("warmup", "30s")
+	b.Request = b.Request.WithSeed(1).WithSetting("link-delay@2", "0s")
 	a.Experiment.Measure = map[string]string{"warmup": "30s"}
 	b.Experiment.Measure = map[string]string{"warmup": "30s"}
 	assert.Contains(t, text(t, side("a", a), side("b", b)), "are the same")
 
 	b.Experiment.Measure["warmup"] = "0s"
-	b.Command = append(b.Command, "--verify", "--image", "raftlab:new")
+	b.Request.Verify = true
+	b.Request.Image = "raftlab:new"
 	got := text(t, side("a", a), side("b", b))
 	assert.Regexp(t, `image +– +raftlab:new\s+verify +– +true\s+warmup +30s +0s`, got)
 	assert.NotContains(t, got, "are the same")

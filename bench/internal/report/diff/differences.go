@@ -6,15 +6,12 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"strings"
 
-	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
-	"raftlab/kv/setting"
 )
 
 // difference is a setting or another condition that has different values in A and B.
@@ -53,33 +50,13 @@ func (v variant) conditions() []doc.Property {
 }
 
 // ignoredOptions either do not affect a measurement, or are compared by their effect.
-var ignoredOptions = []string{
-	"out", "format", "profile-dir", "seed", "set", "vary", "preset", "duration", "repetitions", "no-profiles",
-}
+var ignoredOptions = []string{"format", "profile-dir", "seed", "duration", "repetitions", "no-profiles"}
 
 // options returns the options that were in effect in the variant's run, by name. Those that an
-// experiment can set are in its record, and all others in its command line.
+// experiment can set are in its record, and all others in its request.
 func (v variant) options() map[string]string {
 	run := v.report.Run
-	options := map[string]string{}
-	settings := new(experiment.DefaultSettings(experiment.NewRegistry())).All() // compared by their effect
-	for i, arg := range run.Command {
-		flag, isFlag := strings.CutPrefix(arg, "--")
-		if !isFlag {
-			continue
-		}
-		name, value, hasValue := strings.Cut(flag, "=")
-		if !hasValue {
-			value = "true"
-			if rest := run.Command[i+1:]; len(rest) > 0 && !strings.HasPrefix(rest[0], "--") {
-				value = rest[0]
-			}
-		}
-		isSetting := func(s setting.Setting) bool { return s.Name == setting.NameOf(name) }
-		if value != "false" && !slices.ContainsFunc(settings, isSetting) {
-			options[name] = phrase.Join(",", options[name], value)
-		}
-	}
+	options := run.Request.Options()
 	maps.Copy(options, run.Experiment.Measure)
 	maps.DeleteFunc(options, func(name, _ string) bool { return slices.Contains(ignoredOptions, name) })
 	return options

@@ -13,6 +13,7 @@ import (
 	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/lab"
 	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/request"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/all"
@@ -78,7 +79,8 @@ func (s system) explain(t *testing.T) (*report.Report, []lab.Job) {
 	t.Helper()
 	load := labtest.NewRunner(t, explain.Study{},
 		"measure: {repetitions: 4}\nfixed: {topology: simulated, "+s.settings+"}")
-	load.Run.Command = strings.Fields("raftbench run --explain --out x --set batching=linger --linger 9ms")
+	load.Run.Request = request.Request{Program: "raftbench", Explain: true}.
+		WithSetting("batching", "linger").WithSetting("linger", "9ms")
 	screening := &labtest.Lab{Complete: func(j lab.Job, t *results.Trial) {
 		if s.complete(j, t); has(j, s.lucky) {
 			t.OpsPerS *= 2
@@ -210,7 +212,7 @@ func TestWhatIsTried(t *testing.T) {
 
 func TestNextCommandDropsWhatLosesItsEffect(t *testing.T) {
 	r, _ := system{settings: "batching: linger, linger: 9ms", gains: map[string]float64{"batching=greedy": 2}}.explain(t)
-	assert.Equal(t, "raftbench run --explain --batching greedy", r.Findings.Next.Line)
+	assert.Equal(t, "raftbench run --batching greedy --explain", r.Findings.Next.Line)
 }
 
 func TestDefaultIsPreferredToItsTwins(t *testing.T) {

@@ -13,10 +13,10 @@ import (
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/request"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 	"raftlab/bench/internal/study/compare"
-	"raftlab/internal/cli"
 	"raftlab/kv/setting"
 )
 
@@ -43,7 +43,8 @@ func (Study) Findings(r *report.Report) report.Findings {
 		return phrase.Join(" ", suggestTrying(r, result), compare.Qualify(r, result, compare.Conclude(r, result)))
 	})
 	if result.Remedy != "" {
-		f.Next = doc.Command{Purpose: "Go on from there", Line: commandWith(r, r.Run.Variant(result.Remedy))}
+		next := NextRequest(r.Run.Request, r.Run.Variant(result.Remedy))
+		f.Next = doc.Command{Purpose: "Go on from there", Line: next.String()}
 	} else {
 		f.Repetitions = compare.SuggestRepetitions(r)
 	}
@@ -181,16 +182,11 @@ func sideEffects(c *analysis.Comparison) string {
 	return strings.Join(effects, ", ")
 }
 
-// commandWith returns the run's command with the settings of a variant.
-func commandWith(r *report.Report, v *results.Variant) string {
-	keys := slices.Sorted(maps.Keys(v.Params))
-	dropped := []string{"--out"}
-	for _, key := range slices.Concat(keys, v.Change.Obsolete) {
-		dropped = append(dropped, "--"+key)
+// NextRequest returns the request of a run with the change of one of its variants.
+func NextRequest(r request.Request, v *results.Variant) request.Request {
+	r = r.Without(v.Change.Obsolete...)
+	for _, key := range slices.Sorted(maps.Keys(v.Params)) {
+		r = r.WithSetting(key, v.Params[key])
 	}
-	words := report.CommandWithout(r, dropped...)
-	for _, key := range keys {
-		words = append(words, "--"+key, cli.ShellQuote(v.Params[key]))
-	}
-	return strings.Join(words, " ")
+	return r
 }

@@ -196,7 +196,7 @@ func (s *screening) comparison(attempts []attempt, explanation *results.Explanat
 func (s *screening) newRun(m *experiment.Matrix, explanation *results.Explanation) *results.Run {
 	run := study.NewRun(s.load.Experiment, m)
 	run.ID = s.load.Run.ID
-	run.Command = s.load.Run.Command
+	run.Request = s.load.Run.Request
 	run.Environment = s.load.Run.Environment
 	run.Started = s.started
 	run.Seed = s.load.Run.Seed

@@ -37,14 +37,14 @@ func Prepare(e *experiment.Experiment) error {
 	if !m.DurationRange.IsFixed() {
 		m.Duration = window
 	}
-	if !m.FixedRepetitions {
+	if !e.IsExplicit("repetitions") {
 		m.Repetitions = 1
 	}
 	switch {
-	case m.FixedProfileVariants && m.ProfileVariants != experiment.ProfileAll && m.ProfileDuration > 0:
+	case e.IsExplicit("profile-variants") && m.ProfileVariants != experiment.ProfileAll && m.ProfileDuration > 0:
 		return results.Usagef("profile-variants=%s needs a baseline, which a curve of rates does not have; use %s",
 			m.ProfileVariants, experiment.ProfileAll)
-	case m.FixedProfileVariants || m.FixedProfileDuration || m.FixedProfileKind:
+	case e.AsksForProfiles():
 		m.ProfileVariants = experiment.ProfileAll
 	default:
 		m.ProfileDuration = 0

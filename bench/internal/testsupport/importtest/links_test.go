@@ -36,6 +36,17 @@ func TestAnalysisDoesNotLinkTheServer(t *testing.T) {
 	}
 }
 
+// Only the command knows about flags. Everything after it works on a request.
+func TestOnlyTheCommandParsesFlags(t *testing.T) {
+	out, err := exec.CommandContext(t.Context(), "go", "list",
+		"-f", `{{.ImportPath}}:{{join .Imports " "}}`, "raftlab/bench/internal/...").CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	require.Contains(t, string(out), "raftlab/bench/internal/resolve:")
+	for line := range strings.Lines(string(out)) {
+		assert.NotContains(t, line, "github.com/spf13/")
+	}
+}
+
 // Only raftbench runs simulations. A node is given its network and its disk, and knows no more.
 func TestServerDoesNotLinkTheSimulation(t *testing.T) {
 	out, err := exec.CommandContext(t.Context(), "go", "list", "-deps", "raftlab/cmd/raftkv").CombinedOutput()

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/request"
 	"raftlab/bench/internal/results"
 )
 
@@ -37,7 +38,7 @@ func NewBuilder(seed uint64, info results.ExperimentInfo) *Builder {
 			ID:         "2026-11-23-" + info.Name + "-1f0c",
 			Experiment: info,
 			Seed:       seed,
-			Command:    []string{"raftbench", "run", info.Name},
+			Request:    request.Request{Program: "raftbench", Experiment: info.Name},
 			Started:    start,
 			Ended:      start.Add(131 * time.Second),
 			Complete:   true,

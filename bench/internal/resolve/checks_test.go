@@ -1,4 +1,4 @@
-package raftbench
+package resolve
 
 import (
 	"strings"
