@@ -140,7 +140,7 @@ measure: {warmup: 50ms, duration: 2s, repetitions: 1, profile-duration: 1s}
 `
 	retry(t, func(try *attempt) {
 		if run, dir := runExperiment(t, try, source, useBuiltServer()); run != nil {
-			assert.Len(t, run.Trials, 4)
+			assert.Len(t, run.Trials, 5, "two variants, their profiles, and the control")
 			checkTrials(t, try, dir, run)
 		}
 	})

@@ -41,11 +41,14 @@ func (p *planner) findConditions() []string {
 	isFixed := func(axis string) bool { return slices.Contains(p.GroupBy, axis) || results.IsWorkloadSetting(axis) }
 	comparesSettings := slices.ContainsFunc(p.Axes, func(axis string) bool { return !isFixed(axis) && p.varies(axis) })
 	conditions := slices.DeleteFunc(slices.Clone(p.Axes), func(axis string) bool {
-		// The size of a cluster is hardware, but also a choice, if the experiment offers no other.
-		if axis == "nodes" && !slices.Contains(p.GroupBy, axis) {
-			return !comparesSettings || slices.Contains(p.BaselineAxes, axis)
+		isNamed := slices.Contains(p.BaselineAxes, axis)
+		switch {
+		case slices.Contains(p.GroupBy, axis):
+			return false
+		case axis == "nodes": // it is hardware, but also a choice, if the experiment offers no other
+			return !comparesSettings || isNamed
 		}
-		return !isFixed(axis)
+		return !isFixed(axis) || isNamed && !comparesSettings // otherwise the baseline would have no effect
 	})
 	return append(conditions, p.axesBetweenBaselines(conditions)...)
 }

@@ -119,6 +119,13 @@ func TestMetricFlagIsTheOnlyOneThatCounts(t *testing.T) {
 	assert.False(t, mustExpand(t, e).Design.Groups[0].Goal.WeighsSideEffects)
 }
 
+func TestABaselineThatNamesALoadIsComparedWithTheOthers(t *testing.T) {
+	m, err := expandLines("vary: {clients: [1, 8], op: [put, get]}; baseline: {clients: 1}")
+	require.NoError(t, err)
+	require.Len(t, m.Design.Groups, 2)
+	assert.Equal(t, []string{"v01", "v03"}, m.Design.Groups[0].Variants)
+}
+
 func TestInvalidPairs(t *testing.T) {
 	const axes = "vary: {conns: [1, 2, 3], clients: [4, 5]}; "
 	for pairs, want := range map[string]string{

@@ -26,6 +26,8 @@ func TestFsyncsExplainBatching(t *testing.T) {
 func TestManyConditionsBecomeSubheadings(t *testing.T) {
 	r := reportOfVariants("clients link-delay disk-delay",
 		"clients=1 link-delay=0s disk-delay=0s", "clients=2 link-delay=1ms disk-delay=1ms")
+	r.Run.Variants[0].Baseline = false // the loads are not compared
+	replan(r)
 	assert.Equal(t, []string{"clients=1 link-delay=0s disk-delay=0s"}, resultTables(r, 10)[0].Rows[0])
 }
 
