@@ -144,6 +144,12 @@ func TestCommandsForAnotherMeasurementKeepTheVariants(t *testing.T) {
 	}
 }
 
+func TestAnEmptyNameIsNotThePlainLoad(t *testing.T) {
+	code, _, stderr := raftbench(t.Context(), "run", "")
+	assert.Equal(t, exitUsage, code)
+	assert.Contains(t, stderr, `unknown experiment ""`)
+}
+
 func TestOnlyTheCommandLineNamesPrograms(t *testing.T) {
 	targets := experiment.NewRegistry()
 	require.NoError(t, targets.AddSystem(fakestore.Stub("other", &struct {

@@ -30,10 +30,10 @@ func (e *Experiment) AsksForProfiles() bool {
 	return e.IsExplicit("profile-duration") || e.IsExplicit("profile-variants") || e.IsExplicit(results.ProfileKindKey)
 }
 
-// isOverridden reports whether a setting comes from the command line.
+// isOverridden reports whether a setting comes from a preset or a flag.
 func (e *Experiment) isOverridden(key string) bool { return e.Origins[key] >= FromPreset }
 
-// hasOverrides reports whether the command line has changed the variants. What then no longer fits them, such as
+// hasOverrides reports whether presets or flags have changed the variants. What then no longer fits them, such as
 // the baseline, is not the fault of the experiment's text.
 func (e *Experiment) hasOverrides() bool {
 	for key := range e.Origins {
