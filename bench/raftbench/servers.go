@@ -12,7 +12,7 @@ import (
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/driver/kube"
 	"raftlab/bench/internal/lab"
-	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/param"
 	"raftlab/internal/cli"
 	"raftlab/internal/process"
 )
@@ -34,7 +34,7 @@ func (p *preparedRun) findServers(ctx context.Context, targets *driver.Registry)
 				return err
 			}
 			builds[serverBin] = build
-			if !slices.Contains(m.Axes, results.ServerBinKey) {
+			if !slices.Contains(m.Axes, param.ServerBin.Name) {
 				p.useServer(path, build)
 			}
 		}

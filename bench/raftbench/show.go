@@ -8,7 +8,7 @@ import (
 
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
-	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/param"
 	"raftlab/internal/cli"
 	"raftlab/internal/wrap"
 	"raftlab/kv/setting"
@@ -74,7 +74,7 @@ func listSettings(out io.Writer, settings []setting.Setting) error {
 			s.Usage += " (affects a guarantee)"
 		}
 		value := s.String()
-		if s.Name == results.CoresKey { // only a simulation has its default, which the usage states
+		if s.Name == param.Cores.Name { // only a simulation has its default, which the usage states
 			value = ""
 		}
 		if width == 0 {

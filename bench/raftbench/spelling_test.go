@@ -97,7 +97,7 @@ func TestMixesKeepTheirNames(t *testing.T) {
 			split = append(split, v.Name)
 		}
 	}
-	assert.Equal(t, []string{"value-size=256:9+1KiB:1/op=put", "value-size=256:1+1KiB:1/op=put"}, split)
+	assert.Equal(t, []string{"value-size=256:9+1KiB:1 op=put", "value-size=256:1+1KiB:1 op=put"}, split)
 	assert.Empty(t, m.Skipped)
 }
 

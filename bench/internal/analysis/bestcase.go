@@ -3,8 +3,8 @@ package analysis
 import (
 	"math"
 	"slices"
-	"strconv"
 
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
@@ -91,7 +91,7 @@ func (s *Samples) throughputRange(t *results.Trial) (lowest, highest float64) {
 	lowest, highest = t.OpsPerS, t.OpsPerS
 	if t.Warnings.Has(results.WarnShortWindow) {
 		// Where the edges of the window fall changes the count by up to one operation per client.
-		clients, _ := strconv.ParseFloat(s.Variant.Setting("clients"), 64)
+		clients := float64(param.Clients.Of(s.Variant.Config))
 		lowest = min(lowest, (float64(t.Operations)-clients)/t.WindowS)
 		highest = max(highest, (float64(t.Operations)+clients)/t.WindowS)
 	}

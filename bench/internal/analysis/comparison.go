@@ -193,7 +193,8 @@ func (a *Analyzer) compareBy(metric string, level float64, baseline *Samples, id
 			continue
 		}
 		c := Comparison{Variant: id, Baseline: baseline.Variant.ID, Name: v.Name, Metric: metric}
-		c.Load, _ = SplitSettings(a.Run.Experiment.Axes, &v.Variant, &baseline.Variant)
+		shared, _ := v.Variant.SplitKey(&baseline.Variant, a.Run.Experiment.Axes)
+		c.Load = shared.Flags()
 		c.Problem = v.FindProblem(metric, baseline)
 		if c.Problem == nil {
 			c.Warning = CheckComparable(metric, v, baseline)

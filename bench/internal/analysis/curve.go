@@ -4,10 +4,8 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"strconv"
-	"strings"
-	"time"
 
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 	"raftlab/kv/setting"
@@ -60,6 +58,9 @@ func (c *Curve) Point(id string) *CurvePoint {
 	return &c.Points[i]
 }
 
+// Field returns the curve's setting with its value at a point.
+func (c *Curve) Field(p *CurvePoint) param.Field { return param.NewField(c.Setting, p.Value) }
+
 // Covers reports whether all variants with the given IDs lie on the curve.
 func (c *Curve) Covers(ids []string) bool {
 	return !slices.ContainsFunc(ids, func(id string) bool { return c.Point(id) == nil })
@@ -107,9 +108,9 @@ func (a *Analyzer) differOnlyIn(axis string, v, w *results.Variant) bool {
 func sortedPoints(axis string, variants []*results.Variant) []CurvePoint {
 	var points []CurvePoint
 	for _, v := range variants {
-		value := v.ValueOf(axis)
-		if x, ok := parseOrdered(value); ok {
-			points = append(points, CurvePoint{Variant: v.ID, Value: value, X: x, Metrics: map[string]stats.Estimate{}})
+		f := v.Field(axis)
+		if x, ok := f.Number(); ok {
+			points = append(points, CurvePoint{Variant: v.ID, Value: f.Value, X: x, Metrics: map[string]stats.Estimate{}})
 		}
 	}
 	slices.SortStableFunc(points, func(a, b CurvePoint) int { return cmp.Compare(a.X, b.X) })
@@ -126,36 +127,20 @@ func startsWithSpecialZero(points []CurvePoint) bool {
 // order, or if the experiment gives it too few values.
 func orderedPoints(axis string, variants []*results.Variant) []CurvePoint {
 	points := sortedPoints(axis, variants)
-	chosen := map[string]bool{}
-	for _, v := range variants {
-		if _, ok := parseOrdered(v.Params[axis]); ok {
-			chosen[v.Params[axis]] = true
-		}
-	}
 	if startsWithSpecialZero(points) {
 		points = points[1:]
-		delete(chosen, "0")
 	}
-	delete(chosen, "")
+	chosen := map[string]bool{}
+	for _, v := range variants {
+		isPoint := slices.ContainsFunc(points, func(p CurvePoint) bool { return p.Variant == v.ID })
+		if value := v.Params[axis]; isPoint && value != "" {
+			chosen[value] = true
+		}
+	}
 	if len(chosen) < minCurvePoints {
 		return nil
 	}
 	return points
-}
-
-// parseOrdered converts a number, a duration, a size or a bandwidth to a number.
-func parseOrdered(value string) (x float64, ok bool) {
-	if d, err := time.ParseDuration(value); err == nil {
-		return d.Seconds(), d >= 0
-	}
-	size, err := setting.ParseSize(strings.TrimSuffix(value, "/s"))
-	if err != nil {
-		return 0, false
-	}
-	if x, err := strconv.ParseFloat(value, 64); err == nil { // a size has no fractions
-		return x, true
-	}
-	return float64(size), true
 }
 
 // newCurve estimates the metrics of the points.
@@ -175,10 +160,10 @@ func (a *Analyzer) newCurve(axis string, points []CurvePoint, perMB bool) Curve 
 	c.Simulated = first.IsSimulated()
 	group := a.Run.Design.GroupOf(first.ID)
 	_, isCondition := group.Conditions[axis]
-	c.IsTuned = !isCondition && !results.IsWorkloadSetting(axis)
+	c.IsTuned = !isCondition && !param.IsWorkload(axis)
 	primary := a.PrimaryMetric(group)
 	c.Metrics = curveMetrics(primary, perMB)
-	if slices.Contains(AppendSettings, setting.NameOf(axis)) { // the appends need not be full
+	if slices.Contains(param.AppendLimits, setting.NameOf(axis)) { // the appends need not be full
 		c.Metrics = slices.Insert(c.Metrics, 1, results.MetricEntriesPerAppend)
 	}
 	for _, metric := range c.Metrics {

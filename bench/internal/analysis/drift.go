@@ -4,12 +4,12 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"strconv"
 	"time"
 
 	"gonum.org/v1/gonum/stat"
 
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
@@ -66,7 +66,7 @@ func checkDrift(run *results.Run) []results.Warning {
 	return checkEach(run, variants, func(run *results.Run, v *results.Variant) (results.Warning, bool) {
 		drift := variantDrift(run, v.ID, level)
 		w := driftWarning(run, drift)
-		w.Subject = v.Label()
+		w.Subject = v.Name
 		return w, isLarge(drift)
 	})
 }
@@ -111,8 +111,7 @@ func speedByHalf(t *results.Trial, v *results.Variant) (first, second float64) {
 	second = speed(points[len(points)-half:], openLoop)
 
 	// Even at a constant speed, each client may complete one more operation in one of the halves.
-	clients, _ := strconv.ParseFloat(v.Setting("clients"), 64)
-	tolerance := clients
+	tolerance := float64(param.Clients.Of(v.Config))
 	if v.Thinks() { // the counts vary at most like those of a Poisson process
 		const deviations = 3
 		tolerance += deviations * math.Sqrt(first+second)

@@ -32,7 +32,7 @@ func checkFailedEvents(run *results.Run, v *results.Variant, action, noun string
 	}
 	w := results.WarnEventsFailed.New("failed", failed, "total", humanize.Plural(total, noun))
 	if len(run.MeasuredVariants()) > 1 {
-		w.Subject = v.Label()
+		w.Subject = v.Name
 	}
 	return w, failed > 0
 }

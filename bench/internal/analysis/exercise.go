@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
@@ -67,7 +68,7 @@ func (a *Analyzer) isTooSmall(axis string, v *results.Variant) bool {
 func (a *Analyzer) Unexercised(id, twinID string) *Unexercised {
 	v := &a.samples[id].Variant
 	twin := &a.samples[twinID].Variant
-	if !a.samples[id].Worked() || !a.samples[twinID].Worked() || twin.Target() != results.TargetRaftkv {
+	if !a.samples[id].Worked() || !a.samples[twinID].Worked() || twin.Target() != param.TargetRaftkv.Value {
 		return nil
 	}
 

@@ -3,6 +3,7 @@ package analysis
 import (
 	"slices"
 
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
 )
 
@@ -11,7 +12,7 @@ func limitsHit(trials []*results.Trial) map[string]uint64 {
 	hits := map[string]uint64{}
 	for _, t := range trials {
 		for counter, n := range t.Counters {
-			if name := results.LimitCountedBy(counter); name != "" && n > 0 {
+			if name := param.LimitCountedBy(counter); name != "" && n > 0 {
 				hits[name] += n
 			}
 		}

@@ -67,7 +67,7 @@ func (a *Analyzer) checkSampleCounts(variants []VariantSummary) []results.Warnin
 		lowestShare = float64(actual) / float64(needed)
 		w := results.WarnFewSamples.New("metric", results.MetricByKey(metric).Name,
 			"requests", humanize.Plural(int(actual), "request"), "needed", needed)
-		w.Subject = v.Variant.Label()
+		w.Subject = v.Variant.Name
 		w.Estimate.Center = lowestShare
 		worst = []results.Warning{w.About(v.Variant.ID)}
 	}

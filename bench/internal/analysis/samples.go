@@ -68,6 +68,9 @@ func newSamples(run *results.Run, v *results.Variant, failed map[string]string) 
 		anchored:       map[string]float64{},
 		slowestStages:  map[string]stats.Estimate{},
 	}
+	s.Key = run.KeyBesideBaseline(v)
+	s.Name = s.Key.Flags()
+	s.KeyInGroup = run.KeyInGroup(v)
 	s.Error, s.Failed = failed[v.ID]
 	s.Limit = run.LimitOf(v.ID)
 

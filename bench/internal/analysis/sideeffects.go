@@ -2,8 +2,8 @@ package analysis
 
 import (
 	"slices"
-	"time"
 
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
@@ -24,8 +24,7 @@ func (a *Analyzer) sideEffectMetrics(primary string, baseline *Samples, comparis
 		metrics = append(metrics, results.MetricThroughput)
 	}
 	// Where clients pause, the throughput hides even the typical latency, and samples are scarce.
-	thinkTime, _ := time.ParseDuration(v.Setting("think-time")) // an open loop has none
-	hasPauses := v.Rate() > 0 || thinkTime > 0
+	hasPauses := v.Rate() > 0 || v.Thinks()
 	medians := forEachOperation(v, results.MetricP50)
 	for i, p99 := range forEachOperation(v, results.MetricP99) {
 		lacksSamples := func(c Comparison) bool { return c.IsValid() && !a.samples[c.Variant].knows(p99) }
@@ -74,7 +73,7 @@ func areComparableBy(metric string, v, w *Samples) bool {
 
 func haveSameLoad(v, w *Samples) bool {
 	for name, value := range v.Variant.Config {
-		if other, ok := w.Variant.Config[name]; ok && other != value && results.IsWorkloadSetting(name) {
+		if other, ok := w.Variant.Config[name]; ok && other != value && param.IsWorkload(name) {
 			return false
 		}
 	}

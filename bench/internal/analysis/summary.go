@@ -1,8 +1,10 @@
 package analysis
 
 import (
+	"cmp"
 	"slices"
 
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
@@ -37,12 +39,12 @@ func (s *Summary) Variant(id string) *VariantSummary {
 type VariantSummary struct {
 	// Variant is the variant as the run recorded it.
 	Variant results.Variant `json:"variant"`
-	// Name lists the settings that distinguish the variant within its group, such as
-	// "batching=none". It is empty if there are none.
+	// Key is its [results.Run.KeyBesideBaseline], such as batching=none. It may be empty.
+	Key param.Key `json:"-"`
+	// Name is Key in the style of flags.
 	Name string `json:"name"`
-	// NameInGroup is like Name, but also has the settings that the variant shares with its baseline
-	// and not with all of its group. Unlike Name, it is unambiguous beside any other variant.
-	NameInGroup string `json:"-"`
+	// KeyInGroup is its [results.Run.KeyInGroup]. Unlike Key, it is unambiguous beside any other variant.
+	KeyInGroup param.Key `json:"-"`
 	// Trials is the number of valid trials.
 	Trials int `json:"trials"`
 	// Failed reports whether the run gave up on the variant; see [results.Run.FailedVariants].
@@ -78,6 +80,12 @@ type VariantSummary struct {
 
 	sampleCounts map[string]sampleCount // by the key of a percentile
 }
+
+// NameInSentence returns what a sentence calls the variant beside its baseline. Only a baseline can have an empty Key.
+func (v *VariantSummary) NameInSentence() string { return cmp.Or(v.Name, TheBaseline) }
+
+// TheBaseline is the name of a variant that has no settings of its own.
+const TheBaseline = "the baseline"
 
 // Worked reports whether the variant has at least one valid trial and was not given up on.
 func (v *VariantSummary) Worked() bool { return !v.Failed && v.Trials > 0 }

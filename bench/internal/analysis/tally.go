@@ -64,7 +64,7 @@ func checkMisses(run *results.Run, v *results.Variant) (results.Warning, bool) {
 	reads := TotalReads(run, v.ID)
 	found, known := reads.FoundFraction()
 	w := results.WarnMisses.New("share", humanize.PercentDown(found))
-	w.Subject = v.Label()
+	w.Subject = v.Name
 	w.Estimate.Center = found
 	return w, known && found < minFoundFraction
 }

@@ -3,6 +3,7 @@ package design
 import (
 	"slices"
 
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
 )
 
@@ -15,10 +16,10 @@ func (p *planner) findSweepAxis() string {
 	sweepAxis := ""
 	for _, axis := range p.Axes {
 		switch {
-		case slices.Contains(p.GroupBy, axis), axis == "keys":
-		case axis != "value-size" && axis != "clients":
+		case slices.Contains(p.GroupBy, axis), axis == param.Keys.Name:
+		case axis != param.ValueSize.Name && axis != param.Clients.Name:
 			return ""
-		case sweepAxis != "value-size": // the number of clients may depend on the value size
+		case sweepAxis != param.ValueSize.Name: // the number of clients may depend on the value size
 			sweepAxis = axis
 		}
 	}
@@ -31,21 +32,21 @@ func (p *planner) findConditions() []string {
 	case p.Kind == results.RunExplanation:
 		return nil
 	case p.Kind == results.RunRateCurve:
-		return p.axesWithout(rateAxis)
+		return p.axesWithout(param.Rate.Name)
 	case p.Kind == results.RunGate:
 		return p.axesWithout(p.BaselineAxes...)
 	case p.sweepAxis != "":
 		return p.GroupBy
 	}
 
-	isFixed := func(axis string) bool { return slices.Contains(p.GroupBy, axis) || results.IsWorkloadSetting(axis) }
+	isFixed := func(axis string) bool { return slices.Contains(p.GroupBy, axis) || param.IsWorkload(axis) }
 	comparesSettings := slices.ContainsFunc(p.Axes, func(axis string) bool { return !isFixed(axis) && p.varies(axis) })
 	conditions := slices.DeleteFunc(slices.Clone(p.Axes), func(axis string) bool {
 		isNamed := slices.Contains(p.BaselineAxes, axis)
 		switch {
 		case slices.Contains(p.GroupBy, axis):
 			return false
-		case axis == "nodes": // it is hardware, but also a choice, if the experiment offers no other
+		case axis == param.Nodes.Name: // it is hardware, but also a choice, if the experiment offers no other
 			return !comparesSettings || isNamed
 		}
 		return !isFixed(axis) || isNamed && !comparesSettings // otherwise the baseline would have no effect
@@ -66,7 +67,7 @@ func (p *planner) axesBetweenBaselines(conditions []string) []string {
 		return !slices.ContainsFunc(baselines, func(v Variant) bool {
 			isApart := func(w Variant) bool { return agreeOn(conditions, v, w) && !agreeOn([]string{axis}, v, w) }
 			lacksAxis := func(w Variant) bool {
-				return !w.Baseline && w.DiffersIn("target", v.Variant) && slices.Contains(w.IgnoredAxes, axis)
+				return !w.Baseline && w.DiffersIn(param.Target.Name, v.Variant) && slices.Contains(w.IgnoredAxes, axis)
 			}
 			return slices.ContainsFunc(baselines, isApart) && !slices.ContainsFunc(p.variants, lacksAxis)
 		})

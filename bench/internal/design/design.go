@@ -18,9 +18,6 @@ import (
 	"raftlab/bench/internal/results"
 )
 
-// rateAxis is the setting along which the points of a rate curve lie.
-const rateAxis = "rate"
-
 // Question is what an experiment says about its variants.
 type Question struct {
 	// Kind is the kind of the run.

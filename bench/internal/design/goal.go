@@ -3,9 +3,9 @@ package design
 import (
 	"cmp"
 	"slices"
-	"strconv"
 
 	"raftlab/bench/internal/eventscript"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
 )
 
@@ -14,7 +14,7 @@ func (p *planner) goalOf(variants []*results.Variant) results.Goal {
 	goal := results.Goal{Purpose: p.purposeOf(variants), Metric: cmp.Or(p.Metric, results.MetricAuto)}
 	switch {
 	case p.Kind == results.RunRateCurve:
-		goal.Axis = rateAxis
+		goal.Axis = param.Rate.Name
 	case goal.Purpose == results.PurposeSaturate:
 		goal.Axis = p.sweepAxis
 	}
@@ -37,7 +37,7 @@ func (p *planner) goalOf(variants []*results.Variant) results.Goal {
 
 func (p *planner) purposeOf(variants []*results.Variant) results.Purpose {
 	// Another store is no setting that one could choose, but another build is.
-	comparesStores := p.varies("target") && !p.varies(results.ServerBinKey)
+	comparesStores := p.varies(param.Target.Name) && !p.varies(param.ServerBin.Name)
 	switch {
 	case p.Kind == results.RunGate:
 		return results.PurposeGate
@@ -61,7 +61,7 @@ func (p *planner) defaultMetric(variants []*results.Variant, isAboutCatchUp bool
 	// A sweep is about the load itself, and a gate must not miss a slower one.
 	isAboutLoad := p.isSingleLoad() || p.sweepAxis != "" || p.Kind == results.RunGate
 	isClosedLoop := func(v *results.Variant) bool { return v.Rate() == 0 }
-	hasEmptyValues := func(v *results.Variant) bool { return v.ValueOf("value-size") == "0" }
+	hasEmptyValues := func(v *results.Variant) bool { return v.Has(param.ValueSize.With("0")) }
 	switch {
 	case !isAboutLoad && isAboutCatchUp:
 		return results.MetricCatchUp
@@ -71,7 +71,7 @@ func (p *planner) defaultMetric(variants []*results.Variant, isAboutCatchUp bool
 		return results.MetricP99
 	case p.ThroughputUnit != "":
 		return p.ThroughputUnit
-	case p.sweepAxis == "value-size" && !slices.ContainsFunc(variants, hasEmptyValues):
+	case p.sweepAxis == param.ValueSize.Name && !slices.ContainsFunc(variants, hasEmptyValues):
 		return results.MetricBytesPerSecond // in operations, every sweep would saturate at its smallest size
 	}
 	return results.MetricThroughput
@@ -80,9 +80,8 @@ func (p *planner) defaultMetric(variants []*results.Variant, isAboutCatchUp bool
 // holdsForEvents reports whether each variant has events, of which something holds.
 func holdsForEvents(variants []*results.Variant, holds func(s eventscript.Script, voters int) bool) bool {
 	for _, v := range variants {
-		script, err := eventscript.Parse(v.Config["events"])
-		voters, _ := strconv.Atoi(v.Config["nodes"]) // without it, any fault may cost the quorum
-		if err != nil || !v.HasEvents() || !holds(script, voters) {
+		voters := param.Nodes.Of(v.Config) // without it, any fault may cost the quorum
+		if !v.HasEvents() || !holds(param.Events.Of(v.Config), voters) {
 			return false
 		}
 	}

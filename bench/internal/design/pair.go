@@ -3,6 +3,7 @@ package design
 import (
 	"slices"
 
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
 )
 
@@ -38,10 +39,10 @@ func (p Pair) variantsWith(value string, group []*results.Variant) []*results.Va
 	})
 }
 
-// strategyParts lists the settings that must be chosen along with a strategy, and so are no change of their own.
-var strategyParts = []struct{ part, setting, strategy string }{
-	{part: "linger", setting: "batching", strategy: "linger"},
-	{part: "chunk-size", setting: "chunking", strategy: "paced"},
+// strategyParts has the settings that must be chosen along with a strategy, and so are no change of their own.
+var strategyParts = map[string]param.Field{
+	param.Linger.Name:    param.BatchingLinger,
+	param.ChunkSize.Name: param.ChunkingPaced,
 }
 
 // CountChanges returns the number of changes between two variants of a group. Settings that belong together
@@ -61,12 +62,8 @@ func CountChanges(axes []string, group []*results.Variant, v, w *results.Variant
 
 // isPartOf reports whether an axis is a part of a variant's strategy for another.
 func isPartOf(axis, other string, v *results.Variant) bool {
-	for _, s := range strategyParts {
-		if s.part == axis && s.setting == other && s.strategy == v.ValueOf(other) {
-			return true
-		}
-	}
-	return false
+	strategy, isPart := strategyParts[axis]
+	return isPart && strategy.Name == other && v.Has(strategy)
 }
 
 // follows reports whether any two variants of a group that differ in an axis also differ in another.

@@ -39,6 +39,12 @@ type Step struct {
 	Text string
 }
 
+// WithoutTimes returns the step as it was written, up to its time: "kill leader".
+func (s Step) WithoutTimes() string {
+	text, _, _ := strings.Cut(s.Text, " at ")
+	return text
+}
+
 // The actions of a Step.
 const (
 	ActionKill               = "kill"                // kill a node without a clean shutdown

@@ -51,7 +51,7 @@ func (m *Matrix) setDesign(q design.Question) {
 	for _, c := range m.Design.Controls() {
 		control := *m.Variant(c.Original)
 		control.ID = c.Variant
-		control.Name += "/arm=aa"
+		control.Name += results.ControlSuffix
 		control.Role = results.RoleAA
 		control.Baseline = false
 		m.Variants = append(m.Variants, control)

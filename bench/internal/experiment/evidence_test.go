@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
 	"raftlab/kv/node"
 	"raftlab/kv/setting"
@@ -52,7 +53,7 @@ func TestSettingsThatNeedNoParticularLoad(t *testing.T) {
 	trivial := []string{setting.Always, results.CounterCommands, "appends_sent", results.CounterReads}
 	var names []string
 	for _, s := range raftkvSettings() {
-		if results.IsWorkloadSetting(s.Name) {
+		if param.IsWorkload(s.Name) {
 			continue // it is a condition of the measurement, on which no report advises
 		}
 		if slices.ContainsFunc(s.Evidence, func(counter string) bool { return slices.Contains(trivial, counter) }) {
@@ -70,7 +71,7 @@ func TestEvidenceOfLimits(t *testing.T) {
 	for counter := range node.MetricNames() {
 		// Every log reaches log-retention sooner or later, and nothing waits for that.
 		if strings.HasSuffix(counter, "_reached") && counter != "log_retention_reached" {
-			assert.Contains(t, evidence[results.LimitCountedBy(counter)], counter,
+			assert.Contains(t, evidence[param.LimitCountedBy(counter)], counter,
 				"name it in the limit tag of its setting, and run make settings-reference")
 		}
 	}

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/param"
 	"raftlab/kv/node"
 	"raftlab/kv/setting"
 )
@@ -18,17 +18,17 @@ const (
 // setDefaultHardware applies these defaults, except where the given fields have a value for all nodes.
 // sync=never has the same disk, on which it still syncs its snapshots.
 func (s *Settings) setDefaultHardware(given Fields) {
-	if s.IsSimulated() && !given.has(results.CoresKey) {
+	if s.IsSimulated() && !given.has(param.Cores.Name) {
 		s.Cluster.Cores = simulatedCores
 	}
-	if s.IsSimulated() && s.Uses(results.DiskDelayKey) && !given.has(results.DiskDelayKey) {
+	if s.IsSimulated() && s.Uses(param.DiskDelay.Name) && !given.has(param.DiskDelay.Name) {
 		s.Node.DiskDelay = simulatedDiskDelay
 	}
 }
 
-// EmulatesHardware reports whether any of [results.HardwareSettings] is turned on anywhere.
+// EmulatesHardware reports whether any of [param.Hardware] is turned on anywhere.
 func (s *Settings) EmulatesHardware() bool {
-	return slices.ContainsFunc(results.HardwareSettings, s.isOn)
+	return slices.ContainsFunc(param.Hardware, s.isOn)
 }
 
 // isOn reports whether the named setting differs from its default, if only on some nodes.

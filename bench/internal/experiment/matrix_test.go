@@ -17,6 +17,7 @@ import (
 	"pgregory.net/rapid"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/testutil"
 )
@@ -320,7 +321,7 @@ vary: {chunking: [fragment, raft], chunk-size: [16KiB, 1MiB]}
 baseline: {chunking: fragment}
 `))
 	got := formatMatrix(m) + formatDesign(m)
-	assert.Contains(t, got, "v02 chunking=fragment/chunk-size=1MiB baseline\n")
+	assert.Contains(t, got, "v02 chunking=fragment chunk-size=1MiB baseline\n")
 	assert.Contains(t, got, "v01 v03, against v01")
 	assert.Contains(t, got, "v02 v04, against v02")
 }
@@ -337,7 +338,7 @@ func TestWarnsIfVariantIgnoresServerBin(t *testing.T) {
 		e, err := Load(test.experiment, NewRegistry())
 		require.NoError(t, err)
 		if test.serverBin != "" {
-			require.NoError(t, e.Set(results.ServerBinKey, test.serverBin))
+			require.NoError(t, e.Set(param.ServerBin.Name, test.serverBin))
 		}
 		m, err := Expand(e)
 		require.NoError(t, err)

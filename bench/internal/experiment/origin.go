@@ -6,6 +6,7 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
 	"raftlab/kv/setting"
 )
@@ -54,7 +55,7 @@ func (e *Experiment) IsMistake(key string) bool {
 // and reading one must not start a program of its author's choice.
 func checkAllowedInFile(targets *driver.Registry, key string) error {
 	name := setting.NameOf(key)
-	isProgram := name == results.ServerBinKey
+	isProgram := name == param.ServerBin.Name
 	for _, config := range new(DefaultSettings(targets)).structs() {
 		if s, ok := setting.Lookup(config, name); ok && s.GoType() == reflect.TypeFor[cluster.Program]() {
 			isProgram = true

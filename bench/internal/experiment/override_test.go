@@ -77,10 +77,10 @@ func TestVaryServerBin(t *testing.T) {
 
 	m := mustExpand(t, e)
 	const want = `axes clients server-bin
-v01 clients=1/server-bin=old/raftkv baseline
-v02 clients=1/server-bin=new/raftkv
-v03 clients=2/server-bin=old/raftkv baseline
-v04 clients=2/server-bin=new/raftkv
+v01 clients=1 server-bin=old/raftkv baseline
+v02 clients=1 server-bin=new/raftkv
+v03 clients=2 server-bin=old/raftkv baseline
+v04 clients=2 server-bin=new/raftkv
 choose by ops/s: v01 v02, against v01, control v05
 choose by ops/s: v03 v04, against v03, control v06
 `

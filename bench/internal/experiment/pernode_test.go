@@ -75,14 +75,14 @@ func TestPerNodeSettingsAreRecorded(t *testing.T) {
 func TestPerNodeVariants(t *testing.T) {
 	// Each name is followed by the ID of the variant's baseline.
 	for source, want := range map[string]string{
-		"include: [{}, {max-message-size@3: [4MiB, 1024]}]":   "default, max-message-size@3=1KiB",
+		"include: [{}, {max-message-size@3: [4MiB, 1024]}]":   "raftkv, max-message-size@3=1KiB",
 		"vary: {nodes: [3, 5]}; fixed: {link-delay@4+5: 1ms}": "nodes=5",
 
 		"vary: {chunk-size@1: [1KiB, auto]}; baseline: {chunk-size@1: auto}": "chunk-size@1=1KiB, " +
 			"chunk-size@1=1MiB (baseline)",
 
-		"vary: {storage: [memory, wal], sync@3: [batched, never]}": "storage=memory, storage=wal/sync@3=batched, " +
-			"storage=wal/sync@3=never",
+		"vary: {storage: [memory, wal], sync@3: [batched, never]}": "storage=memory, storage=wal sync@3=batched, " +
+			"storage=wal sync@3=never",
 	} {
 		m, err := expandLines(source)
 		require.NoError(t, err, source)

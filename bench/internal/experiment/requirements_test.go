@@ -83,7 +83,7 @@ fixed: {nodes: 1, packing: entry}
 vary: {scan-pin-time: [10s, 20s], link-delay: [0s, 5ms], chunking: [none, fragment]}
 `))
 	const want = `axes scan-pin-time link-delay chunking
-v01 default
+v01 raftkv
 skipped scan-pin-time=10s,20s: no effect without scans of more than 1,000 keys or 1MiB
 skipped link-delay=0s,5ms: no effect without followers
 skipped chunking=none,fragment: no effect without gRPC between nodes
@@ -101,7 +101,7 @@ func TestSetWithoutEffect(t *testing.T) {
 		{source: processes, set: "linger=5ms", wantMissing: "batching=linger"},
 		{source: processes, set: "scan-pin-time=10s", wantMissing: "scans of more than 1,000 keys or 1MiB"},
 		{source: "fixed: {topology: external}", set: "storage=wal", wantMissing: "raftkv nodes that raftbench starts"},
-		{source: processes, set: "sync=batched", want: "v01 default\n"},
+		{source: processes, set: "sync=batched", want: "v01 raftkv\n"},
 		{
 			source: processes + "vary: {storage: [memory, wal]}",
 			set:    "sync=never",
@@ -110,7 +110,7 @@ func TestSetWithoutEffect(t *testing.T) {
 		{
 			source: "fixed: {storage: wal, sync: never}",
 			set:    "storage=memory",
-			want:   "v01 default\nskipped sync=never: no effect without storage=wal\n",
+			want:   "v01 raftkv\nskipped sync=never: no effect without storage=wal\n",
 		},
 	} {
 		t.Run(tt.set, func(t *testing.T) {

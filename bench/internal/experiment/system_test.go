@@ -51,10 +51,10 @@ func TestExpandWithSystems(t *testing.T) {
 			source: base + "vary: {calls: [unary, batched], target: [raftkv, mystore]}",
 			set:    "shards=8",
 			want: "axes calls target\n" +
-				"v01 calls=unary/target=raftkv\nv02 target=mystore\nv03 calls=batched/target=raftkv\n" +
+				"v01 calls=unary target=raftkv\nv02 target=mystore\nv03 calls=batched target=raftkv\n" +
 				"skipped shards=8: no effect on target=raftkv\n",
 		},
-		{source: base + "vary: {calls: [unary, batched]}", set: "target=mystore", want: "axes calls\nv01 default\n"},
+		{source: base + "vary: {calls: [unary, batched]}", set: "target=mystore", want: "axes calls\nv01 mystore\n"},
 		// Its client makes unary calls in any case.
 		{source: mystore, set: "calls=unary", want: "axes target\nv01 target=mystore\n"},
 

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
 )
 
@@ -16,7 +17,7 @@ func (m *Matrix) checkUnusedSettings(candidates []candidate) error {
 	}
 
 	for _, f := range m.experiment.Fixed {
-		if f.isDefault(m.experiment.targets) && f.Key != results.CoresKey { // cores=0 asks for a free CPU
+		if f.isDefault(m.experiment.targets) && f.Key != param.Cores.Name { // cores=0 asks for a free CPU
 			continue
 		}
 		if err := m.checkUsed(candidates, f.Key, f.Value); err != nil {

@@ -7,12 +7,13 @@ import (
 
 	"raftlab/bench/internal/experiment/ycsb"
 	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
 	"raftlab/kv/setting"
 )
 
 // HasWorkload reports whether a YCSB workload has determined the settings of the load.
-func (s *Settings) HasWorkload() bool { return s.Workload != results.NoWorkload }
+func (s *Settings) HasWorkload() bool { return s.Workload != param.NoWorkload.Value }
 
 // LoadConfig returns s.Load with the operations and the value sizes that the other settings select.
 func (s *Settings) LoadConfig() load.Config {

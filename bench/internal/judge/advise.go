@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 	"raftlab/kv/setting"
@@ -13,7 +14,7 @@ import (
 
 // guaranteeAxes are the settings that change the store's guarantees or the faults it faces. Users
 // don't choose them by speed alone, so variants that differ in one of them never beat each other.
-var guaranteeAxes = results.SettingsWithRole(setting.RoleGuarantee, setting.RoleScenario)
+var guaranteeAxes = param.WithRole(setting.RoleGuarantee, setting.RoleScenario)
 
 // advise judges the rows of a result whose variants are alternatives, and sets its best variant and its kind.
 // The rows must have their comparisons, and those that have failed their judgments.
@@ -110,7 +111,7 @@ func (j *judge) hidesCost(v, w *analysis.Samples) bool {
 	info := &j.Run.Experiment
 	guarantees := slices.Concat(guaranteeAxes, info.GuaranteeAxes)
 	conditions := slices.DeleteFunc(slices.Clone(info.Axes), func(axis string) bool {
-		return !results.IsWorkloadSetting(axis) || v.Variant.Params[axis] == "" || w.Variant.Params[axis] == ""
+		return !param.IsWorkload(axis) || v.Variant.Params[axis] == "" || w.Variant.Params[axis] == ""
 	})
 	return len(results.ChangedAxes(slices.Concat(guarantees, conditions), &v.Variant, &w.Variant)) > 0
 }

@@ -1,7 +1,6 @@
 package judge
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 
@@ -26,7 +25,7 @@ func Combine(run *results.Run, all []Result) *Result {
 		return run.Design.GroupOf(r.Rows[0].Variant).Goal.Purpose != results.PurposeChoose || r.Kind == NotExercised
 	})
 	hasOtherBaseline := func(r Result) bool {
-		return r.Baseline == "" || choiceOf(run, r.Baseline) != choiceOf(run, loads[0].Baseline)
+		return r.Baseline == "" || !run.IsSameChoice(r.Baseline, loads[0].Baseline)
 	}
 	switch {
 	case len(loads) == 0, slices.ContainsFunc(loads, hasOtherBaseline), results.SimulationOf(run).IsPartial():
@@ -72,20 +71,11 @@ func Combine(run *results.Run, all []Result) *Result {
 // RowLike is like [Result.Row], but also finds the row of a combined result for a variant of any of its loads.
 func (r *Result) RowLike(run *results.Run, id string) *Row {
 	for i := range r.Rows {
-		if row := &r.Rows[i]; row.Variant == id || r.Loads > 0 && choiceOf(run, row.Variant) == choiceOf(run, id) {
+		if row := &r.Rows[i]; row.Variant == id || r.Loads > 0 && run.IsSameChoice(row.Variant, id) {
 			return row
 		}
 	}
 	return &Row{Variant: id}
-}
-
-// choiceOf identifies the settings of a variant, apart from the conditions of its group.
-func choiceOf(run *results.Run, id string) string {
-	params := maps.Clone(run.Variant(id).Params)
-	for axis := range run.Design.GroupOf(id).Conditions {
-		delete(params, axis)
-	}
-	return fmt.Sprint(params) // the keys are sorted
 }
 
 // choice holds the rows of the variants that have the same settings, by the index of their load.
@@ -97,7 +87,7 @@ func choicesOf(run *results.Run, loads []Result) []choice {
 	bySettings := map[string]choice{}
 	for i, r := range loads {
 		for _, row := range r.Rows {
-			settings := choiceOf(run, row.Variant)
+			settings := run.ChoiceOf(row.Variant).Flags()
 			if bySettings[settings] == nil {
 				bySettings[settings] = choice{}
 				choices = append(choices, bySettings[settings])

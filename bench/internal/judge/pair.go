@@ -51,7 +51,7 @@ func pairCandidates(run *results.Run, r *Result) []analysis.Comparison {
 		}
 	}
 	for _, row := range r.With(Avoid) {
-		if choiceOf(run, row.Defeat.Baseline) == choiceOf(run, r.Baseline) { // a combined result has several loads
+		if run.IsSameChoice(row.Defeat.Baseline, r.Baseline) { // a combined result has several loads
 			lossesToBaseline = append(lossesToBaseline, *row.Defeat)
 		} else {
 			otherLosses = append(otherLosses, *row.Defeat)

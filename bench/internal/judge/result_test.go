@@ -5,8 +5,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/judge"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 	"raftlab/bench/internal/testsupport/runtest"
@@ -55,7 +55,7 @@ func TestSweepOfValueSizesSaturatesInBytes(t *testing.T) {
 		"value-size=8KiB": runtest.Scaled(0.25, runtest.Quiet),
 	})
 	runtest.EditTrials(run, "", func(trial *results.Trial) {
-		trial.BytesPerS = trial.OpsPerS * analysis.LoadValue(run.Variant(trial.Variant).Params["value-size"])
+		trial.BytesPerS = trial.OpsPerS * param.ValueSize.In(run.Variant(trial.Variant).Params).Mean()
 	})
 	result := runtest.FirstResult(runtest.WithMetric(results.MetricAuto, run))
 	assert.Equal(t, judge.LoadSweep, result.Kind)

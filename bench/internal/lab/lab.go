@@ -161,7 +161,7 @@ func (l *Lab) open(ctx context.Context, t *trial) error {
 	default:
 		if l.failures.starts++; l.failures.starts == maxFailedStarts {
 			return fmt.Errorf("%d consecutive trials failed to start; last error: %s: %w",
-				maxFailedStarts, t.variant.Label(), err)
+				maxFailedStarts, t.variant.Name, err)
 		}
 	}
 	t.fail(err)

@@ -10,6 +10,7 @@ import (
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/lab/testbed"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/subprocess"
 	"raftlab/kv/setting"
@@ -24,7 +25,7 @@ func (n notebook) warn(warnings ...results.Warning) { n.run.Warnings.Add(warning
 // where they differ from it.
 func (n notebook) describeServers(v *experiment.Variant, bed *testbed.Testbed) {
 	if processes := len(bed.Servers.Processes); processes > 0 { // a store without replication starts only one
-		v.Config["nodes"] = strconv.Itoa(processes)
+		v.Config[param.Nodes.Name] = strconv.Itoa(processes)
 	}
 	v.Settings.Cluster.Nodes = len(bed.Nodes.Nodes())
 

@@ -55,7 +55,7 @@ func (p *Planner) CheckMemory() error {
 			}
 			return results.Usagef(
 				"%s: %s need about %d MiB of memory, but only %d MiB are available on this machine or container; %s",
-				v.Label(), humanize.Plural(nodes, "node"), required>>20, p.memory>>20, remedy)
+				v.Name, humanize.Plural(nodes, "node"), required>>20, p.memory>>20, remedy)
 		}
 	}
 	return nil

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
 	"raftlab/kv/setting"
 )
@@ -109,7 +110,7 @@ func TestHeapWarmupFollowsMemoryLimit(t *testing.T) {
 // The heaps of two builds get the same amount of data, whatever their speed.
 func TestBuildsGetTheSameHeapWarmup(t *testing.T) {
 	e := newTestPlanner(t, "fixed: {value-size: 4MiB}").experiment
-	require.NoError(t, e.SetVary(results.ServerBinKey, []string{"old/raftkv", "new/raftkv"}))
+	require.NoError(t, e.SetVary(param.ServerBin.Name, []string{"old/raftkv", "new/raftkv"}))
 	m, err := experiment.Expand(e)
 	require.NoError(t, err)
 	p := NewPlanner(e, m, 0)

@@ -226,9 +226,9 @@ func (l *Lab) adoptSimulation(ctx context.Context, b *Batch, s *simulation) ([]r
 	case s.err != nil && ctx.Err() != nil:
 		return nil, ctx.Err()
 	case errors.Is(s.err, bubble.ErrOutOfMemory):
-		return nil, fmt.Errorf("%s: %w %s", job.Variant.Label(), s.err, l.describeMemoryShare(s))
+		return nil, fmt.Errorf("%s: %w %s", job.Variant.Name, s.err, l.describeMemoryShare(s))
 	case s.err != nil:
-		return nil, fmt.Errorf("%s: %w", job.Variant.Label(), l.saveStacks(s.err))
+		return nil, fmt.Errorf("%s: %w", job.Variant.Name, l.saveStacks(s.err))
 	}
 
 	r := &s.result

@@ -118,7 +118,7 @@ func (t *trial) fail(err error) {
 // continue.
 func (t *trial) fatal(err error) error {
 	if errors.As(err, new(*results.UsageError)) { // such as a remote load generator from another build
-		return fmt.Errorf("%s: %w", t.variant.Label(), err)
+		return fmt.Errorf("%s: %w", t.variant.Name, err)
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
@@ -15,11 +16,11 @@ import (
 
 // pointlessBatching implements [Part.Pointless].
 func pointlessBatching(m *experiment.Matrix) string {
-	if !slices.Contains(m.Axes, "batching") {
-		return "batching=" + m.Variants[0].Settings.Get("batching") + " leaves no strategies to compare"
+	if !slices.Contains(m.Axes, param.Batching.Name) {
+		return param.Batching.In(m.Variants[0].Config).Flag() + " leaves no strategies to compare"
 	}
 	canBatch := func(v experiment.Variant) bool {
-		return v.Settings.Uses("batch-count") && v.Settings.Node.BatchCount != 1
+		return v.Settings.Uses(param.BatchCount.Name) && v.Settings.Node.BatchCount != 1
 	}
 	if !slices.ContainsFunc(m.Variants, canBatch) {
 		return "batch-count=1 leaves nothing to batch"
@@ -37,7 +38,7 @@ func presentBatching(r *report.Report) finding {
 	}
 	tables := doc.Section{Attached: true}
 	for _, c := range comparisonsOf(r) {
-		load := phrase.Clients(c.baseline.Variant.Config["clients"])
+		load := param.Clients.In(c.baseline.Variant.Config).Label()
 		if len(r.Answer.Results) > 1 {
 			load = r.Heading(c.result)
 		}
@@ -47,7 +48,7 @@ func presentBatching(r *report.Report) finding {
 		if f.chart == nil {
 			f.chart = c.bars("throughput with "+load+" (ops/s)", nameWithDefault)
 		}
-		none := c.with("batching", "none")
+		none := c.with(param.BatchingNone)
 		if c.avoidsAll(none) && none[0].Metrics[cpu].Center > c.baseline.Metrics[cpu].Center {
 			f.reason = fmt.Sprintf("Batching cut the leader's CPU time per put from %s to %s with %s.",
 				value(none[0], cpu), value(c.baseline, cpu), load)
@@ -59,11 +60,11 @@ func presentBatching(r *report.Report) finding {
 
 // pointlessAppendSizes implements [Part.Pointless].
 func pointlessAppendSizes(m *experiment.Matrix) string {
-	s := &m.Variants[0].Settings
-	switch {
-	case s.Get("storage") != "wal":
-		return "storage=" + s.Get("storage") + " has no disk to wait for"
-	case s.Cluster.Nodes == 1:
+	v := &m.Variants[0]
+	switch storage := param.Storage.With(v.Settings.Node.Storage); {
+	case storage != param.StorageWAL:
+		return storage.Flag() + " has no disk to wait for"
+	case v.Settings.Cluster.Nodes == 1:
 		return "nodes=1 has no follower to send appends to"
 	}
 	// The sizes of the appends are chosen for these values, these clients, and a disk that they wait for.
@@ -89,7 +90,7 @@ func presentAppendSizes(c comparison) finding {
 	if n > 0 && c.recommendsDefault() && !slices.ContainsFunc(c.variants[n:], c.avoids) {
 		f.advice = fmt.Sprintf("Keep the default's large, pipelined appends. Sent one at a time, appends of %s "+
 			"cannot keep up with %s, because each append waits for an fsync.",
-			describeAppends(c.variants[n-1]), phrase.Clients(c.baseline.Variant.Config["clients"]))
+			describeAppends(c.variants[n-1]), param.Clients.In(c.baseline.Variant.Config).Label())
 	}
 	return f
 }
@@ -98,7 +99,7 @@ func presentAppendSizes(c comparison) finding {
 // many puts into an entry, so it is described by its limit.
 func describeAppends(v *analysis.VariantSummary) string {
 	if v.Variant.Baseline {
-		return "up to " + v.Variant.Config["append-size"] + " (default)"
+		return "up to " + v.Variant.ValueOf(param.AppendSize.Name) + " (default)"
 	}
 	if entries := math.Round(v.Metrics[results.MetricEntriesPerAppend].Center); entries != 1 {
 		return fmt.Sprintf("%.0f entries", entries)

@@ -6,6 +6,7 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
@@ -25,8 +26,8 @@ func pointlessChunking(m *experiment.Matrix) string {
 func pointlessStrategies(m *experiment.Matrix) string {
 	s := &m.Variants[0].Settings
 	switch {
-	case !slices.Contains(m.Axes, "chunking"):
-		return "chunking=" + s.Get("chunking") + " leaves no strategies to compare"
+	case !slices.Contains(m.Axes, param.Chunking.Name):
+		return param.Chunking.With(s.Node.Chunking).Flag() + " leaves no strategies to compare"
 	case s.Cluster.Nodes == 1:
 		return "nodes=1 has no follower to send chunks to"
 	}
@@ -62,11 +63,11 @@ func chunkingTable(r *report.Report) doc.Table {
 	t := doc.Table{Columns: doc.TextColumns("chunking")}
 	for _, measured := range r.Run.MeasuredVariants() {
 		v := r.Variant(measured.ID)
-		strategy := measured.Config["chunking"]
-		if strategy == "none" { // the others work with any append-size
-			strategy += ", " + phrase.Setting("append-size", measured.Config["append-size"])
+		strategy := param.Chunking.Of(measured.Config)
+		if measured.Has(param.ChunkingNone) { // the others work with any append-size
+			strategy += ", " + param.AppendSize.In(measured.Config).Flag()
 		}
-		load := formatValueSize(&v.Variant) + ", " + phrase.Clients(v.Variant.Config["clients"])
+		load := param.ValueSize.In(v.Variant.Config).Label() + ", " + param.Clients.In(v.Variant.Config).Label()
 		if !slices.Contains(strategies, strategy) {
 			strategies = append(strategies, strategy)
 		}
@@ -113,10 +114,10 @@ func describeRemedy(r *report.Report, v *analysis.VariantSummary) string {
 		return ""
 	}
 	for _, other := range report.WorkingVariants(r) {
-		config := other.Variant.Config
-		if config["chunking"] == v.Variant.Config["chunking"] && config["value-size"] == v.Variant.Config["value-size"] {
+		axes := []string{param.Chunking.Name, param.ValueSize.Name}
+		if len(results.ChangedAxes(axes, &v.Variant, &other.Variant)) == 0 {
 			return "Without chunking, even small values stall replication once an append exceeds the limit. Setting " +
-				phrase.Setting("append-size", config["append-size"]) + " prevented that."
+				param.AppendSize.In(other.Variant.Config).Flag() + " prevented that."
 		}
 	}
 	return ""

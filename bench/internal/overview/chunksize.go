@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/results"
@@ -16,6 +17,7 @@ import (
 // values.
 func pointlessChunkSizes(m *experiment.Matrix) string {
 	s := &m.Variants[0].Settings
+	flag := func(name string) string { return param.NewField(name, s.Get(name)).Flag() }
 	var sizes []setting.Size
 	for _, v := range m.Measured() {
 		sizes = append(sizes, v.Settings.Node.ChunkSize)
@@ -24,18 +26,18 @@ func pointlessChunkSizes(m *experiment.Matrix) string {
 	hasDefault := slices.ContainsFunc(m.Variants, func(v experiment.Variant) bool { return v.Baseline })
 	minValueSize := sizes[min(1, len(sizes)-1)]
 	switch {
-	case !slices.Contains(m.Axes, "chunk-size"):
-		return "chunk-size=" + s.Get("chunk-size") + " leaves no sizes to compare"
+	case !slices.Contains(m.Axes, param.ChunkSize.Name):
+		return flag(param.ChunkSize.Name) + " leaves no sizes to compare"
 	case (!hasDefault || !m.Design.Compares()) && len(m.Skipped) > 0:
 		return m.Skipped[0].Reason
 	case s.Cluster.Nodes == 1:
 		return "nodes=1 has no follower to send chunks to"
 	case s.Op == "get" || s.Op == "scan":
-		return "op=" + s.Op + " replicates no values"
+		return flag(param.Op.Name) + " replicates no values"
 	case s.Load.Rate > 0:
-		return "rate=" + s.Get("rate") + " fixes the throughput by which chunk sizes are compared"
+		return flag(param.Rate.Name) + " fixes the throughput by which chunk sizes are compared"
 	case s.Load.ThinkTime > 0:
-		return "think-time=" + s.Get("think-time") + " limits the throughput by which chunk sizes are compared"
+		return flag(param.ThinkTime.Name) + " limits the throughput by which chunk sizes are compared"
 	case max(s.ValueSize.Max(), s.LargeValueSize) < minValueSize:
 		return fmt.Sprintf("value-size=%s fits into one chunk; use at least value-size=%s", s.ValueSize, minValueSize)
 	}
@@ -81,22 +83,22 @@ func chunkSizeChart(c comparison) *chart.Chart {
 }
 
 // nameChunkSize names a variant in a sentence about chunk sizes.
-func nameChunkSize(v, _ *results.Variant) string { return v.Config["chunk-size"] }
+func nameChunkSize(v, _ *results.Variant) string { return v.ValueOf(param.ChunkSize.Name) }
 
 // nameCodec names the codec, whose buffer pool decides which chunk sizes are slow.
-func nameCodec(v, _ *results.Variant) string { return "with codec=" + v.LeaderSetting("codec") }
+func nameCodec(v, _ *results.Variant) string { return "with " + v.LeaderField(param.Codec.Name).Flag() }
 
 // describeCliff explains why chunks of 64KiB are slower than both smaller and larger ones, if they are
 // and grpc-go's buffer pool is in use. See "The cliff above 32 KiB" in docs/chunking.md.
 func describeCliff(c comparison) string {
-	below, above := c.with("chunk-size", "32KiB"), c.with("chunk-size", "64KiB")
+	below, above := c.with(param.ChunkSize.With("32KiB")), c.with(param.ChunkSize.With("64KiB"))
 	if len(below) == 0 || !c.avoidsAll(above) {
 		return ""
 	}
 	v := above[0]
 	change := c.ComparisonOf(v.Variant.ID)
 	isDip := change.Verdict == stats.Worse && change.Ratio.Center < c.ComparisonOf(below[0].Variant.ID).Ratio.Center
-	if !isDip || v.Variant.Config["codec"] != "proto" {
+	if !isDip || !v.Variant.Has(param.CodecProto) {
 		return ""
 	}
 	return "Chunks of 64KiB are slow with codec=proto (stock grpc-go), because grpc-go's buffer pool zeroes 1MiB " +

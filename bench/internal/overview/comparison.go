@@ -6,6 +6,7 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/judge"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/doc/chart"
@@ -56,10 +57,8 @@ func comparing(present func(comparison) finding) func(*report.Report) finding {
 }
 
 // with returns the variants that have the given value of a setting.
-func (c comparison) with(name, value string) []*analysis.VariantSummary {
-	return slices.DeleteFunc(slices.Clone(c.variants), func(v *analysis.VariantSummary) bool {
-		return v.Variant.Config[name] != value
-	})
+func (c comparison) with(f param.Field) []*analysis.VariantSummary {
+	return slices.DeleteFunc(slices.Clone(c.variants), func(v *analysis.VariantSummary) bool { return !v.Variant.Has(f) })
 }
 
 func (c comparison) avoids(v *analysis.VariantSummary) bool {
@@ -180,9 +179,9 @@ func value(v *analysis.VariantSummary, metric string) string {
 // nameWithDefault names a variant by its settings, and marks the baseline as the default.
 func nameWithDefault(v *analysis.VariantSummary) string {
 	if v.Variant.Baseline {
-		return v.NameInGroup + " (default)"
+		return v.KeyInGroup.Flags() + " (default)"
 	}
-	return v.NameInGroup
+	return v.KeyInGroup.Flags()
 }
 
 // changeCells returns a variant's change against the baseline, or the verdict if the change is not

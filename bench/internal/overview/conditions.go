@@ -3,9 +3,9 @@ package overview
 import (
 	"maps"
 	"slices"
-	"time"
 
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
@@ -20,35 +20,33 @@ func heading(title string, r *report.Report) string {
 }
 
 // wordedSettings are those that heading and describeConditions put into words.
-var wordedSettings = []string{
+var wordedSettings = param.Names(
 	"topology", "op", "clients", "rate", "value-size", "large-value-size", "large-value-ratio",
 	"storage", "sync", "disk-delay", "link-delay", "link-bandwidth",
-}
+)
 
 // describeConditions states the load of a run unless its operations vary, its hardware, and all other
 // settings that its experiment changes. The header has those of the user.
 func describeConditions(r *report.Report) string {
 	v := r.Run.MeasuredVariants()[0]
 	load := ""
-	if len(r.Answer.Results) == 1 || slices.Equal(r.ConditionAxes(), []string{"clients"}) {
+	if len(r.Answer.Results) == 1 || slices.Equal(r.ConditionAxes(), []string{param.Clients.Name}) {
 		load = describeLoad(r, v)
 	}
-	others := slices.DeleteFunc(slices.Sorted(maps.Keys(r.Run.Experiment.BuiltIn)), func(name string) bool {
-		return slices.Contains(wordedSettings, name)
-	})
-	setup := phrase.Join(", ", describeStorage(v), describeLink(v), phrase.Settings(v.Config, others))
+	others := param.Select(v.Config, slices.Sorted(maps.Keys(r.Run.Experiment.BuiltIn))...).Without(wordedSettings...)
+	setup := phrase.Join(", ", describeStorage(v), describeLink(v), others.Flags())
 	return phrase.Join(" ", load, "Setup: "+setup+".")
 }
 
 // describeLoad says in a sentence what the clients of a run do, all of which act like those of v.
 func describeLoad(r *report.Report, v *results.Variant) string {
-	load := "op=" + v.LoadName()
-	if v.LoadName() == "put" {
+	load := param.Op.With(v.LoadName()).Flag()
+	if v.LoadName() == param.OpPut.Value {
 		load = "Puts"
 	}
-	counts := r.ValuesOf("clients")
+	counts := r.ValuesOf(param.Clients.Name)
 	last := len(counts) - 1
-	counts[last] = phrase.Clients(counts[last])
+	counts[last] = param.Clients.With(counts[last]).Label()
 	load += " from " + humanize.Alternatives(counts)
 	if v.Rate() > 0 {
 		load += " in an open loop at " + humanize.Count(v.Rate()) + " ops/s"
@@ -58,21 +56,21 @@ func describeLoad(r *report.Report, v *results.Variant) string {
 
 // describeStorage names a variant's storage in a sentence.
 func describeStorage(v *results.Variant) string {
-	delay, _ := time.ParseDuration(v.Config["disk-delay"])
+	delay := param.DiskDelay.In(v.Config)
 	switch {
-	case v.Config["storage"] != "wal":
+	case !v.Has(param.StorageWAL):
 		return "in-memory log"
-	case v.Config["sync"] == "never":
+	case v.Has(param.SyncNever):
 		return "WAL without fsync"
-	case delay > 0:
-		return "WAL with " + humanize.Latency(delay) + " per fsync"
+	case !delay.IsZero():
+		return "WAL with " + delay.Sentence()
 	}
 	return "WAL"
 }
 
 // formatRoundTrip returns the round trip that a variant adds between its nodes, or "" if it adds none.
 func formatRoundTrip(v *results.Variant) string {
-	if delay, err := time.ParseDuration(v.Config["link-delay"]); err == nil && delay > 0 {
+	if delay := param.LinkDelay.Of(v.Config); delay > 0 {
 		return humanize.Latency(2 * delay)
 	}
 	return ""
@@ -84,20 +82,15 @@ func describeLink(v *results.Variant) string {
 	if v.IsSimulated() {
 		link = "undelayed links"
 	}
-	if roundTrip := formatRoundTrip(v); roundTrip != "" {
-		link = roundTrip + " RTT"
+	if delay := param.LinkDelay.In(v.Config); !delay.IsZero() {
+		link = delay.Sentence()
 	}
-	if bandwidth := v.Config["link-bandwidth"]; bandwidth != "0" {
-		link = phrase.Join(" at ", link, bandwidth)
+	if bandwidth := param.LinkBandwidth.In(v.Config); !bandwidth.IsZero() {
+		link += " at " + bandwidth.Value
 	}
-	keys := slices.DeleteFunc([]string{"nic-bandwidth", "client-delay"}, func(name string) bool {
-		return slices.Contains([]string{"", "0", "0s"}, v.Config[name])
-	})
-	for _, name := range []string{"link-delay", "link-bandwidth", "nic-bandwidth", "client-delay"} {
-		keys = append(keys, v.PerNodeKeys(name)...)
+	others := slices.DeleteFunc(param.Select(v.Config, param.NICBandwidth.Name, param.ClientDelay.Name), param.Field.IsZero)
+	for _, name := range param.Names("link-delay", "link-bandwidth", "nic-bandwidth", "client-delay") {
+		others = append(others, param.Select(v.Config, v.PerNodeKeys(name)...)...)
 	}
-	for _, key := range keys {
-		link += ", " + phrase.Setting(key, v.Config[key])
-	}
-	return link
+	return phrase.Join(", ", link, others.Label())
 }

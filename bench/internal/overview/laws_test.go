@@ -222,7 +222,7 @@ var (
 
 // isNamed reports whether a name in a sentence stands for a variant. It may lack the name of a setting.
 func (o *outputs) isNamed(id, name string) bool {
-	full := o.report.Variant(id).NameInGroup
+	full := o.report.Variant(id).KeyInGroup.Flags()
 	return full == name || !strings.Contains(name, "=") && strings.HasSuffix(full, "="+name)
 }
 
@@ -305,7 +305,7 @@ func (o *outputs) checkCSV(t *testing.T) {
 	records, err := csv.NewReader(strings.NewReader(encoded.String())).ReadAll()
 	require.NoError(t, err)
 	cell := func(id, heading string) string {
-		label := o.report.Run.Variant(id).Label()
+		label := o.report.Run.Variant(id).Name
 		row := slices.IndexFunc(records, func(r []string) bool { return slices.Contains(r[:5], label) })
 		if column := slices.Index(records[0], heading); column >= 0 {
 			return records[row][column]
@@ -321,7 +321,7 @@ func (o *outputs) checkCSV(t *testing.T) {
 			assert.Equal(t, isPaired, cell(id, "deciding pair") == "yes", id)
 			if c := row.Comparison; c != nil && c.Ratio.N > 0 {
 				assert.Equal(t, string(c.Verdict), cell(id, "verdict"), id)
-				assert.Equal(t, o.report.Run.Variant(result.Baseline).Label(), cell(id, "baseline"), id)
+				assert.Equal(t, o.report.Run.Variant(result.Baseline).Name, cell(id, "baseline"), id)
 			}
 		}
 	}

@@ -4,11 +4,10 @@ import (
 	"cmp"
 	"maps"
 	"path/filepath"
-	"slices"
-	"strconv"
 	"time"
 
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
@@ -108,7 +107,7 @@ func profileSections(r *report.Report) []doc.Section {
 	for i := range selected {
 		selected[i].ID = filepath.Base(r.Dir) + "-" + report.ProfilesID
 		if r.LeaderProfileDir() != "" {
-			selected[i].Title += " with " + formatValueSize(r.Run.Variant(r.Summary.Profiles.Leaders[0].Variant))
+			selected[i].Title += " with " + param.ValueSize.In(r.Run.Variant(r.Summary.Profiles.Leaders[0].Variant).Config).Label()
 		}
 	}
 	return selected
@@ -121,10 +120,9 @@ func header(first *report.Report) []string {
 	setup := ""
 	if variants := run.MeasuredVariants(); len(variants) > 0 {
 		config := variants[0].Config
-		nodes, _ := strconv.Atoi(config["nodes"])
-		setup = humanize.Plural(nodes, "node")
+		setup = param.Nodes.In(config).Label()
 		if !variants[0].IsSimulated() { // the hardware says so
-			setup = phrase.Join(", ", setup, config["topology"])
+			setup = phrase.Join(", ", setup, param.Topology.Of(config))
 		}
 	}
 	hardware := cmp.Or(results.SimulationOf(run).Note(), humanize.Plural(run.Environment.Cores, "core"))
@@ -138,7 +136,7 @@ func header(first *report.Report) []string {
 		}
 	}
 	if len(explicit) > 0 {
-		lines = append(lines, "All parts with "+phrase.Settings(explicit, slices.Sorted(maps.Keys(explicit))))
+		lines = append(lines, "All parts with "+param.Sorted(explicit).Flags())
 	}
 	if defaults := phrase.Join(" · ", report.SimulatedCores(first), report.DefaultDisk(first)); defaults != "" {
 		lines = append(lines, defaults)

@@ -6,12 +6,14 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 )
 
-const limitSetting = "max-message-size"
+// limitOf returns a variant's message-size limit, such as 4MiB.
+func limitOf(v *results.Variant) string { return v.ValueOf(param.MaxMessageSize.Name) }
 
 // pointlessLimits implements [Part.Pointless].
 func pointlessLimits(m *experiment.Matrix) string {
@@ -20,16 +22,16 @@ func pointlessLimits(m *experiment.Matrix) string {
 	}
 	// The highest limit is chosen to hold all writes of this load.
 	return keepsOwnLoad(m, "message-limit", "op", "workload", "clients", "rate", "think-time", "value-size",
-		limitSetting, "chunk-size", "chunking", "peer-transport")
+		"max-message-size", "chunk-size", "chunking", "peer-transport")
 }
 
 // presentLimits compares a stream with one RPC per chunk under each message-size limit.
 func presentLimits(c comparison) finding {
-	streams := c.with("peer-transport", "stream")
-	rpcs := c.with("peer-transport", "unary")
+	streams := c.with(param.TransportStream)
+	rpcs := c.with(param.TransportUnary)
 	c.variants = slices.Concat(streams, rpcs)
 	label := func(v *analysis.VariantSummary) string {
-		return describeTransport(&v.Variant) + ", " + v.Variant.Config[limitSetting]
+		return describeTransport(&v.Variant) + ", " + limitOf(&v.Variant)
 	}
 	f := finding{
 		setup: "Each chunk is as large as the limit allows. The leader sends the chunks on a stream (the default), " +
@@ -40,7 +42,7 @@ func presentLimits(c comparison) finding {
 	}
 	if len(streams) > 0 && c.recommendsDefault() && c.avoidsAll(rpcs) && !slices.ContainsFunc(streams, c.avoids) {
 		f.advice = "Send the chunks on a stream, and keep gRPC's default limit of " +
-			c.baseline.Variant.Config[limitSetting] + "."
+			limitOf(&c.baseline.Variant) + "."
 		f.reason = "Unary RPCs wait a round trip after each chunk."
 	}
 	return f
@@ -56,12 +58,12 @@ func limitsChart(c comparison) *chart.Chart {
 		if !v.Worked() {
 			continue
 		}
-		limit := measured.Config[limitSetting]
-		ticks = append(ticks, chart.Tick{Value: analysis.LoadValue(limit), Label: limit})
+		limit := param.MaxMessageSize.In(measured.Config)
+		ticks = append(ticks, chart.Tick{Value: limit.Mean(), Label: limit.Value})
 		lines = chart.AddPoint(lines, describeTransport(measured), chart.Point{
-			X:       analysis.LoadValue(limit),
+			X:       limit.Mean(),
 			Y:       v.Metrics[metric.Key],
-			Tooltip: phrase.Setting(limitSetting, limit) + ": " + value(v, metric.Key),
+			Tooltip: limit.Flag() + ": " + value(v, metric.Key),
 		})
 	}
 	if ticks = slices.Compact(ticks); len(ticks) < 2 {
@@ -72,7 +74,7 @@ func limitsChart(c comparison) *chart.Chart {
 		X: chart.Exact(ticks[0].Value, ticks[len(ticks)-1].Value, true, ticks),
 		Y: chart.Linear(chart.Highest(lines...)).Labeled("throughput (MB/s)", format),
 	}
-	plot.X.Title = limitSetting
+	plot.X.Title = param.MaxMessageSize.Name
 	plot.AddSeries(lines...)
 	return plot
 }
@@ -80,28 +82,28 @@ func limitsChart(c comparison) *chart.Chart {
 // nameLimit names a variant in a sentence by what sets it apart from another: its limit, its transport or both.
 func nameLimit(v, other *results.Variant) string {
 	switch {
-	case !v.DiffersIn("peer-transport", other):
-		return v.Config[limitSetting]
-	case !v.DiffersIn(limitSetting, other):
+	case !v.DiffersIn(param.PeerTransport.Name, other):
+		return limitOf(v)
+	case !v.DiffersIn(param.MaxMessageSize.Name, other):
 		return nameTransport(v)
 	}
-	return nameTransport(v) + " under a limit of " + v.Config[limitSetting]
+	return nameTransport(v) + " under a limit of " + limitOf(v)
 }
 
 // scopeOfLimit names the transport or the limit that two variants share, or returns "".
 func scopeOfLimit(v, other *results.Variant) string {
 	switch {
-	case !v.DiffersIn("peer-transport", other):
+	case !v.DiffersIn(param.PeerTransport.Name, other):
 		return "with " + nameTransport(v)
-	case !v.DiffersIn(limitSetting, other):
-		return "under a limit of " + v.Config[limitSetting]
+	case !v.DiffersIn(param.MaxMessageSize.Name, other):
+		return "under a limit of " + limitOf(v)
 	}
 	return ""
 }
 
 // nameTransport names a variant's transport in a sentence.
 func nameTransport(v *results.Variant) string {
-	if v.LeaderSetting("peer-transport") == "unary" {
+	if v.LeaderHas(param.TransportUnary) {
 		return "one RPC per chunk"
 	}
 	return "the stream"

@@ -20,6 +20,7 @@ import (
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/recording"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
@@ -205,12 +206,12 @@ func simulateBatching(t *testing.T, opsPerS map[string]float64) *results.Run {
 func simulateLimits(t *testing.T, idle float64) *results.Run {
 	t.Helper()
 	return simulateBuiltIn(t, "message-limit-short", nil, func(c map[string]string) float64 {
-		chunk := analysis.LoadValue(c["chunk-size"])
+		chunk := param.ChunkSize.In(c).Mean()
 		seconds := chunk / 50e6
 		if c["peer-transport"] == "unary" {
 			seconds += idle
 		}
-		return chunk / seconds / analysis.LoadValue(c["value-size"])
+		return chunk / seconds / param.ValueSize.In(c).Mean()
 	})
 }
 
@@ -255,7 +256,7 @@ func TestAdviceFollowsTheRun(t *testing.T) {
 func simulateAppendSizes(t *testing.T) *results.Run {
 	t.Helper()
 	putsPerFsync := func(config map[string]string) float64 {
-		return min(analysis.LoadValue(config["clients"])/2, analysis.LoadValue(config["append-size"])/305)
+		return min(param.Clients.In(config).Mean()/2, param.AppendSize.In(config).Mean()/305)
 	}
 	run := simulateBuiltIn(t, "append-size-short", nil, func(c map[string]string) float64 { return 93 * putsPerFsync(c) })
 	for i := range run.Trials {
@@ -349,7 +350,7 @@ func saveOverviewWith(t *testing.T, root string, set map[string]string, parts ..
 		"calls=batched": 3.15, "op=get": 1.3, "storage=wal": 0.7, "topology=in-process": 1.2,
 	}
 	smallValues := func(config map[string]string) float64 {
-		clients := analysis.LoadValue(config["clients"])
+		clients := param.Clients.In(config).Mean()
 		opsPerS := 60e3 * clients / (clients + 16)
 		for name, value := range config {
 			if factor, ok := factors[name+"="+value]; ok {
@@ -359,7 +360,7 @@ func saveOverviewWith(t *testing.T, root string, set map[string]string, parts ..
 		return opsPerS
 	}
 	largeValues := func(config map[string]string) float64 {
-		chunks := analysis.LoadValue(config["value-size"]) / analysis.LoadValue(config["chunk-size"])
+		chunks := param.ValueSize.In(config).Mean() / param.ChunkSize.In(config).Mean()
 		cliff := map[string]float64{"64KiB": 0.008}
 		return 1 / (0.02 + 2e-5*chunks + cliff[config["chunk-size"]])
 	}

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/doc/chart"
@@ -147,7 +148,7 @@ func (p Part) figure(r *report.Report) *chart.Chart {
 // keepsOwnLoad is the reason to skip a part if the user has set one of the conditions on which it
 // depends, and otherwise "". full is the experiment that the part abridges.
 func keepsOwnLoad(m *experiment.Matrix, full string, conditions ...string) string {
-	for _, name := range conditions {
+	for _, name := range param.Names(conditions...) {
 		if m.IsExplicit(name) {
 			return `it has its own conditions; to change ` + name + `, use "raftbench run ` + full + `"`
 		}

@@ -129,7 +129,7 @@ func (l summaryLine) name(id, otherID string) string {
 	if l.part.name != nil {
 		return l.part.name(l.Run.Variant(id), l.Run.Variant(otherID))
 	}
-	return l.Variant(id).NameInGroup
+	return l.Variant(id).KeyInGroup.Flags()
 }
 
 // effect words a comparison that has evidence, as in "lowers throughput by 39% with 64 clients".

@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strconv"
 	"time"
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
@@ -44,7 +44,7 @@ func throughputTable(r *report.Report) doc.Table {
 	first := &variants[0].Variant
 	loop := "closed loop"
 	if first.Thinks() {
-		loop += " with " + phrase.Setting("think-time", first.Config["think-time"])
+		loop += " with " + param.ThinkTime.In(first.Config).Flag()
 	}
 	if first.Rate() > 0 {
 		loop = "open loop at " + humanize.Count(first.Rate()) + " ops/s"
@@ -55,7 +55,7 @@ func throughputTable(r *report.Report) doc.Table {
 		formatRate = func(x float64) string { return humanize.Number(humanize.Round(x)) }
 	}
 	t := doc.Table{
-		Title: phrase.Join(", ", formatValueSize(first), loop, r.Conditions().Trials),
+		Title: phrase.Join(", ", param.ValueSize.In(first.Config).Label(), loop, r.Conditions().Trials),
 		Columns: slices.Concat(
 			doc.TextColumns("op", "calls", "topology", "storage"),
 			doc.NumberColumns("RTT", "clients", "ops/s", phrase.IntervalHeading(rates), "p50 ms", "p99 ms", "p99.9 ms"),
@@ -69,9 +69,9 @@ func throughputTable(r *report.Report) doc.Table {
 			rate = "at most " + rate
 		}
 		row := []string{
-			v.Variant.LoadName(), cmp.Or(config["calls"], doc.Missing),
-			cmp.Or(config["topology"], doc.Missing), storageCell(&v.Variant),
-			cmp.Or(formatRoundTrip(&v.Variant), doc.Missing), config["clients"], rate,
+			v.Variant.LoadName(), cmp.Or(param.Calls.Of(config), doc.Missing),
+			cmp.Or(param.Topology.Of(config), doc.Missing), storageCell(&v.Variant),
+			cmp.Or(formatRoundTrip(&v.Variant), doc.Missing), param.Clients.In(config).Value, rate,
 			cmp.Or(phrase.Range(rates[i], formatRate), doc.Missing),
 		}
 		for _, metric := range latencies {
@@ -84,23 +84,19 @@ func throughputTable(r *report.Report) doc.Table {
 
 // describeRow names a row of the throughputTable, as in "put, 8 clients, WAL, 1 ms RTT".
 func describeRow(v *analysis.VariantSummary) string {
-	return phrase.Join(", ", v.Variant.LoadName(), phrase.Clients(v.Variant.Config["clients"]),
+	return phrase.Join(", ", v.Variant.LoadName(), param.Clients.In(v.Variant.Config).Label(),
 		describeStorage(&v.Variant), describeLink(&v.Variant))
 }
 
 // storageCell names a variant's storage in a table.
 func storageCell(v *results.Variant) string {
 	switch {
-	case v.Config["storage"] != "wal":
+	case !v.Has(param.StorageWAL):
 		return "memory"
-	case v.Config["sync"] == "never":
+	case v.Has(param.SyncNever):
 		return "no fsync"
 	}
 	return "WAL"
-}
-
-func formatValueSize(v *results.Variant) string {
-	return phrase.SettingValue("value-size", v.Config["value-size"]) + " values"
 }
 
 // formatMilliseconds formats a latency percentile without its unit, if it has enough samples.
@@ -125,14 +121,10 @@ func busiestVariant(r *report.Report) *analysis.VariantSummary {
 		case !v.Worked() || !measured.Baseline:
 		case busiest == nil:
 			busiest = v
-		case measured.LoadName() == busiest.Variant.LoadName() && clientsOf(v) > clientsOf(busiest):
+		case measured.LoadName() != busiest.Variant.LoadName():
+		case param.Clients.Of(measured.Config) > param.Clients.Of(busiest.Variant.Config):
 			busiest = v
 		}
 	}
 	return busiest
-}
-
-func clientsOf(v *analysis.VariantSummary) int {
-	clients, _ := strconv.Atoi(v.Variant.Config["clients"])
-	return clients
 }

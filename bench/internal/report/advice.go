@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"unicode"
 
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/judge"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 )
@@ -19,7 +19,8 @@ import (
 func (r *Report) Recommend(result *judge.Result) string {
 	good := judge.VariantsOf(result.With(judge.Use))
 	avoid := judge.VariantsOf(result.With(judge.Avoid))
-	if r.numericValues(slices.Concat(good, avoid)) != nil { // all of them are named, so they can keep their order
+	areValues := r.differInNumber(slices.Concat(good, avoid))
+	if areValues { // all of them are named, so they can keep their order
 		r.sortAsMeasured(avoid)
 	}
 	names := r.shortNames(slices.Concat(good, avoid))
@@ -29,17 +30,19 @@ func (r *Report) Recommend(result *judge.Result) string {
 	case result.Kind == judge.KeepBaseline:
 		clauses = append(clauses, "keep "+names[0])
 	case len(good) > 0:
-		clauses = append(clauses, "use "+listNames(names[:len(good)], humanize.Alternatives))
+		clauses = append(clauses, "use "+humanize.Alternatives(abridgeNames(names[:len(good)], areValues)))
 	}
 	if len(avoid) > 0 {
-		clauses = append(clauses, "avoid "+listNames(names[len(good):], humanize.List))
+		clauses = append(clauses, "avoid "+humanize.List(abridgeNames(names[len(good):], areValues)))
 	}
 	return phrase.Capitalize(strings.Join(clauses, "; "))
 }
 
 // nameInAdvice names a variant by all compared settings. "Avoid storage=wal" would blame a setting
 // for what the variant shares with its baseline.
-func (r *Report) nameInAdvice(id string) string { return phrase.OrBaseline(r.Variant(id).NameInGroup) }
+func (r *Report) nameInAdvice(id string) string {
+	return phrase.OrBaseline(r.Variant(id).KeyInGroup.Flags())
+}
 
 // sortAsMeasured puts variant IDs into the order of the experiment.
 func (r *Report) sortAsMeasured(ids []string) {
@@ -49,29 +52,31 @@ func (r *Report) sortAsMeasured(ids []string) {
 	slices.SortFunc(ids, func(a, b string) int { return position(a) - position(b) })
 }
 
-// numericValues returns the values of some variants if all are numeric values of the same setting,
-// and otherwise nil.
-func (r *Report) numericValues(ids []string) []string {
-	var values []string
+// differInNumber reports whether some variants are numeric values of the same setting.
+func (r *Report) differInNumber(ids []string) bool {
+	var keys []param.Key
 	for _, id := range ids {
-		setting, _, _ := strings.Cut(r.nameInAdvice(ids[0]), "=")
-		value, hasSetting := strings.CutPrefix(r.nameInAdvice(id), setting+"=")
-		if !hasSetting || value == "" || !unicode.IsDigit(rune(value[0])) || strings.Contains(value, " ") {
-			return nil
-		}
-		values = append(values, value)
+		keys = append(keys, r.Variant(id).KeyInGroup)
 	}
-	return values
+	if param.OnlySetting(keys) == "" {
+		return false
+	}
+	for _, key := range keys {
+		if _, isNumber := key[0].Number(); !isNumber {
+			return false
+		}
+	}
+	return true
 }
 
 // shortNames names some variants for one sentence. Of numeric values, only the first has the name
 // of the setting. Other values keep it, because "avoid none" would mislead.
 func (r *Report) shortNames(ids []string) []string {
-	values := r.numericValues(ids)
+	omitsSetting := r.differInNumber(ids)
 	var names []string
 	for i, id := range ids {
-		if i > 0 && values != nil {
-			names = append(names, values[i])
+		if i > 0 && omitsSetting {
+			names = append(names, r.Variant(id).KeyInGroup.Values())
 		} else {
 			names = append(names, r.nameInAdvice(id))
 		}
@@ -79,13 +84,21 @@ func (r *Report) shortNames(ids []string) []string {
 	return names
 }
 
-// listNames lists the names of some variants. Bare values are short, so it counts the surplus only
-// of full names.
-func listNames(names []string, list func([]string) string) string {
-	if omitted := len(names) - phrase.MaxNamed; omitted > 0 && strings.Contains(names[len(names)-1], "=") {
-		names = append(slices.Clone(names[:phrase.MaxNamed]), humanize.Plural(omitted, "other variant"))
+// abridgeNames replaces the surplus of some [Report.shortNames] with a count. Bare values are short, so they
+// all stay.
+func abridgeNames(names []string, areValues bool) []string {
+	omitted := len(names) - phrase.MaxNamed
+	if omitted <= 0 || areValues {
+		return names
 	}
-	return list(names)
+	return append(slices.Clone(names[:phrase.MaxNamed]), humanize.Plural(omitted, "other variant"))
+}
+
+// listVariants names some variants in the order of the experiment, as in "inflight-messages=1, 2 and 4".
+func (r *Report) listVariants(ids []string) string {
+	ids = slices.Clone(ids)
+	r.sortAsMeasured(ids)
+	return humanize.List(abridgeNames(r.shortNames(ids), r.differInNumber(ids)))
 }
 
 // DescribeUndecided names the variants that remain if a result has only losers, and gives any reason
@@ -94,8 +107,7 @@ func (r *Report) DescribeUndecided(result *judge.Result) string {
 	ids := judge.VariantsOf(slices.DeleteFunc(slices.Clone(result.With(judge.Undecided)), func(j judge.Row) bool {
 		return j.Reason == judge.ReasonUnexercised // see ExplainUnexercised
 	}))
-	r.sortAsMeasured(ids)
-	names := listNames(r.shortNames(ids), humanize.List)
+	names := r.listVariants(ids)
 	if len(ids) == 0 || result.Kind != judge.AvoidLosers {
 		return ""
 	}

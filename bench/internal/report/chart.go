@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/report/phrase"
@@ -74,7 +75,7 @@ func LoadChart(r *Report) *chart.Chart {
 			if v.Failed || e.Center <= 0 {
 				continue
 			}
-			load := analysis.LoadValue(v.Variant.Params[loadAxis])
+			load := v.Variant.Field(loadAxis).Mean()
 			loads = append(loads, load)
 			value := phrase.Join(" ", phrase.Estimate(&metric.Metric, e), phrase.Range(e, metric.format))
 			p := chart.Point{X: load, Y: e, Tooltip: r.fullName(v) + ": " + value}
@@ -88,7 +89,7 @@ func LoadChart(r *Report) *chart.Chart {
 
 	var ticks []chart.Tick
 	for _, value := range r.ValuesOf(loadAxis) {
-		ticks = append(ticks, chart.Tick{Value: analysis.LoadValue(value), Label: value})
+		ticks = append(ticks, chart.Tick{Value: param.NewField(loadAxis, value).Mean(), Label: value})
 	}
 	slices.SortFunc(ticks, func(a, b chart.Tick) int { return cmp.Compare(a.Value, b.Value) })
 	x := chart.Exact(slices.Min(loads), slices.Max(loads), true, ticks)
@@ -97,7 +98,7 @@ func LoadChart(r *Report) *chart.Chart {
 
 	describe := func(p chart.Point) string {
 		tick := ticks[slices.IndexFunc(ticks, func(t chart.Tick) bool { return t.Value == p.X })]
-		return phrase.WithUnit(&metric.Metric, p.Y) + " at " + phrase.Setting(loadAxis, tick.Label)
+		return phrase.WithUnit(&metric.Metric, p.Y) + " at " + param.NewField(loadAxis, tick.Label).Flag()
 	}
 	points := c.Series[0].Points
 	c.Takeaway = withCondition(c.Series[0].Name, fmt.Sprintf("%s goes from %s to %s.",

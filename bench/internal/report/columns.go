@@ -7,6 +7,7 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/judge"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
@@ -187,11 +188,11 @@ func explanatoryColumns(r *Report, primary string) []string {
 		})
 	case results.CostToLarge(primary) != "":
 		return []string{results.CostToLarge(primary)}
-	case isCompared("chunking"):
+	case isCompared(param.Chunking.Name):
 		return []string{results.MetricChunksPerAppend}
-	case slices.ContainsFunc(analysis.ProposalSettings, isCompared):
+	case slices.ContainsFunc(param.ProposalLimits, isCompared):
 		return []string{results.MetricFsyncs} // it has no value without a WAL
-	case slices.ContainsFunc(analysis.AppendSettings, isCompared):
+	case slices.ContainsFunc(param.AppendLimits, isCompared):
 		return []string{results.MetricEntriesPerAppend}
 	}
 	return nil

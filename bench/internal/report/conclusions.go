@@ -128,7 +128,7 @@ func failedShare(run *results.Run) string {
 	worst := mostFailures(all)
 	text := humanize.Percent(worst.Share) + " of the operations failed"
 	if len(run.MeasuredVariants()) > 1 {
-		text += " with " + run.Variant(worst.Variant).Label()
+		text += " with " + run.Variant(worst.Variant).Name
 	}
 	if len(all) > 1 {
 		text += fmt.Sprintf(", the highest share among the %d variants with failures", len(all))

@@ -7,10 +7,10 @@ import (
 	"math"
 	"slices"
 	"strconv"
-	"strings"
 
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
@@ -23,9 +23,9 @@ type Conditions struct {
 	// Presets are those that the user gave. Settings includes their values.
 	Presets []results.Preset
 	// Settings holds the load, the cluster, and everything else that the user or the experiment set.
-	Settings []doc.Property
+	Settings param.Key
 	// Defaults holds what they set for the variants that don't vary it.
-	Defaults []doc.Property
+	Defaults param.Key
 	// SimulatedCores is the result of [SimulatedCores], unless Settings has that value.
 	SimulatedCores string
 	// SimulatedDisk is the result of [DefaultDisk], unless Settings has that value.
@@ -43,10 +43,10 @@ type Conditions struct {
 func (r *Report) Conditions() Conditions {
 	c := Conditions{Presets: r.Run.Presets, Settings: FixedSettings(r), Trials: describeTrials(r.Run, "")}
 	c.addChosenSettings(r)
-	if len(r.ValuesOf(results.DiskDelayKey)) > 1 {
+	if len(r.ValuesOf(param.DiskDelay.Name)) > 1 {
 		c.SimulatedDisk = DefaultDisk(r)
 	}
-	if len(r.ValuesOf(results.CoresKey)) > 1 {
+	if len(r.ValuesOf(param.Cores.Name)) > 1 {
 		c.SimulatedCores = SimulatedCores(r)
 	}
 	var total string
@@ -66,9 +66,9 @@ func (r *Report) Conditions() Conditions {
 
 // Lines returns the conditions for the brief report: the presets, the settings, and then the rest.
 func (c Conditions) Lines() []string {
-	settings := formatProperties(c.Settings)
+	settings := c.Settings.Flags()
 	if len(c.Defaults) > 0 {
-		settings = phrase.Join(" · ", settings, formatProperties(c.Defaults)+" unless varied")
+		settings = phrase.Join(" · ", settings, c.Defaults.Flags()+" unless varied")
 	}
 	var lines []string
 	for _, p := range c.Presets {
@@ -90,9 +90,9 @@ func (c Conditions) Properties() []doc.Property {
 		add("preset", p.Summary())
 	}
 	for _, s := range c.Settings {
-		add(s.Name, phrase.SettingValue(s.Name, s.Value))
+		add(s.Name, s.Cell())
 	}
-	add("unless varied", formatProperties(c.Defaults))
+	add("unless varied", c.Defaults.Flags())
 	add("CPU", c.SimulatedCores)
 	add("disk", c.SimulatedDisk)
 	add("measured", c.TrialsWithWarmup)
@@ -102,10 +102,9 @@ func (c Conditions) Properties() []doc.Property {
 // SimulatedCores states the cores of the simulated variants for which neither the user's flags nor their
 // names give any. It returns "" if there is no such variant.
 func SimulatedCores(r *Report) string {
-	const key = results.CoresKey
 	for _, v := range r.Run.MeasuredVariants() {
-		if v.Config[key] != "" && v.Params[key] == "" && r.Run.Experiment.Fixed(key) == "" {
-			return phrase.Setting(key, v.Config[key]) + " for a simulated node"
+		if cores := param.Cores.In(v.Config); cores.Value != "" && !r.isChosen(v, cores.Name) {
+			return cores.Flag() + " for a simulated node"
 		}
 	}
 	return ""
@@ -114,14 +113,17 @@ func SimulatedCores(r *Report) string {
 // DefaultDisk states the disk-delay of the simulated variants for which the user chose none and whose
 // names give none. It returns "" if there is no such variant with a WAL.
 func DefaultDisk(r *Report) string {
-	const key = results.DiskDelayKey
 	for _, v := range r.Run.MeasuredVariants() {
-		isChosen := v.Params[key] != "" || r.Run.Experiment.Fixed(key) != ""
-		if v.IsSimulated() && !isChosen && cmp.Or(v.Config[key], "0s") != "0s" {
-			return phrase.Setting(key, v.Config[key]) + " by default in a simulation"
+		if delay := param.DiskDelay.In(v.Config); v.IsSimulated() && !delay.IsZero() && !r.isChosen(v, delay.Name) {
+			return delay.Flag() + " by default in a simulation"
 		}
 	}
 	return ""
+}
+
+// isChosen reports whether the user or the experiment has given a variant its value of a setting.
+func (r *Report) isChosen(v *results.Variant, name string) bool {
+	return v.Params[name] != "" || r.Run.Experiment.Fixed(name) != ""
 }
 
 // addChosenSettings adds the settings that the user or the experiment fixed, and the axes that have only
@@ -131,15 +133,12 @@ func (c *Conditions) addChosenSettings(r *Report) {
 	varying := r.VaryingAxes()
 	fixed := slices.Concat(slices.Sorted(maps.Keys(info.Explicit)), slices.Sorted(maps.Keys(info.BuiltIn)))
 	for _, name := range slices.Concat(fixed, info.Axes) {
-		isListed := slices.ContainsFunc(slices.Concat(c.Settings, c.Defaults), func(p doc.Property) bool {
-			return p.Name == name
-		})
-		setting := doc.Property{Name: name, Value: info.Fixed(name)}
-		if values := r.ValuesOf(name); len(values) == 1 { // the effective value, which resolves "auto"
-			setting.Value = cmp.Or(values[0], setting.Value)
+		setting := param.NewField(name, info.Fixed(name))
+		if effective, isShared := r.sharedField(name); isShared { // it resolves "auto"
+			setting.Value = cmp.Or(effective.Value, setting.Value)
 		}
 		switch {
-		case isListed, setting.Value == "":
+		case c.Settings.Has(name), c.Defaults.Has(name), setting.Value == "":
 		case slices.Contains(varying, name):
 			c.Defaults = append(c.Defaults, setting)
 		default:
@@ -210,35 +209,34 @@ func formatLength(seconds float64) string {
 
 // contextSettings are the settings that a report states even if no variant changes them, because
 // the numbers mean little without them.
-var contextSettings = slices.Concat([]string{
+var contextSettings = slices.Concat(param.Names(
 	"target", "topology", "nodes", "workload", "op", "scan-ratio", "insert-ratio", "rmw-ratio",
 	"key-distribution", "key-size", "key-order", "value-size", "large-value-size", "large-value-ratio",
 	"clients", "think-time", "calls", "rate", "storage", "sync",
-}, results.HardwareSettings, []string{"value-compressibility", "codec"})
+), param.Hardware, param.Names("value-compressibility", "codec"))
 
 // unremarkableSettings holds the values of contextSettings that go without saying.
-var unremarkableSettings = map[string]string{
-	"target":           results.TargetRaftkv,
-	"workload":         results.NoWorkload,
-	"key-distribution": load.Uniform,
-	"key-size":         strconv.Itoa(load.DefaultKeySize),
-	"key-order":        load.Ordered,
-	"calls":            results.CallsUnary,
-	"sync":             "batched",
-	"codec":            "zero-copy", // as in raftkv serve, for which advice with another codec may not hold
+var unremarkableSettings = []param.Field{
+	param.TargetRaftkv,
+	param.NoWorkload,
+	param.KeyDistribution.With(load.Uniform),
+	param.KeySize.With(strconv.Itoa(load.DefaultKeySize)),
+	param.KeyOrder.With(load.Ordered),
+	param.CallsUnary,
+	param.SyncBatched,
+	param.CodecZeroCopy, // as in raftkv serve, for which advice with another codec may not hold
 }
 
 // FixedSettings returns the contextSettings that all variants share, except for those that are off
 // or unremarkable.
-func FixedSettings(r *Report) []doc.Property {
-	var fixed []doc.Property
+func FixedSettings(r *Report) param.Key {
+	var fixed param.Key
 	for _, name := range contextSettings {
-		if name == "large-value-ratio" && slices.Equal(r.ValuesOf("large-value-size"), []string{"0"}) {
+		if name == param.LargeValueRatio.Name && slices.Equal(r.ValuesOf(param.LargeValueSize.Name), []string{"0"}) {
 			continue
 		}
-		values := r.ValuesOf(name)
-		if len(values) == 1 && !slices.Contains([]string{"", "0", "0s", unremarkableSettings[name]}, values[0]) {
-			fixed = append(fixed, doc.Property{Name: name, Value: values[0]})
+		if f, isShared := r.sharedField(name); isShared && !f.IsZero() && !slices.Contains(unremarkableSettings, f) {
+			fixed = append(fixed, f)
 		}
 		fixed = append(fixed, fixedPerNode(r, name)...)
 	}
@@ -246,26 +244,26 @@ func FixedSettings(r *Report) []doc.Property {
 }
 
 // fixedPerNode returns the values of the named setting that all variants give to the same nodes.
-func fixedPerNode(r *Report, name string) []doc.Property {
+func fixedPerNode(r *Report, name string) param.Key {
 	if len(r.Run.Variants) == 0 {
 		return nil
 	}
-	var fixed []doc.Property
+	var fixed param.Key
 	for _, key := range r.Run.Variants[0].PerNodeKeys(name) {
-		if values := r.ValuesOf(key); len(values) == 1 {
-			fixed = append(fixed, doc.Property{Name: key, Value: values[0]})
+		if f, isShared := r.sharedField(key); isShared {
+			fixed = append(fixed, f)
 		}
 	}
 	return fixed
 }
 
-// formatProperties lists settings as name=value.
-func formatProperties(settings []doc.Property) string {
-	var formatted []string
-	for _, s := range settings {
-		formatted = append(formatted, phrase.Setting(s.Name, s.Value))
+// sharedField returns a setting with the value that all measured variants have, and whether they agree.
+func (r *Report) sharedField(name string) (param.Field, bool) {
+	values := r.ValuesOf(name)
+	if len(values) != 1 {
+		return param.Field{}, false
 	}
-	return strings.Join(formatted, " ")
+	return param.NewField(name, values[0]), true
 }
 
 // timeUnderLoad returns the seconds for which the typical cluster of a variant was under load, or 0 if

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"raftlab/bench/internal/report/doc"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/testsupport/runtest"
 )
@@ -69,12 +69,12 @@ func TestConditionsNameTheSimulatedDiskOnce(t *testing.T) {
 
 func TestConditionsNameClientSideBatching(t *testing.T) {
 	run := runAt(1000)
-	for _, calls := range []string{results.CallsUnary, results.CallsBatched} {
+	for _, calls := range []string{param.CallsUnary.Value, param.CallsBatched.Value} {
 		for _, v := range run.Variants {
 			v.Config["calls"] = calls
 		}
 		isNamed := strings.Contains(renderText(t, newReport(run)), "calls="+calls)
-		assert.Equal(t, calls == results.CallsBatched, isNamed, calls)
+		assert.Equal(t, calls == param.CallsBatched.Value, isNamed, calls)
 	}
 }
 
@@ -85,7 +85,7 @@ func TestConditionsNameTheCodecThatDoesNotShip(t *testing.T) {
 		for _, v := range run.Variants {
 			v.Params["codec"] = codec
 		}
-		isNamed := slices.Contains(FixedSettings(newReport(run)), doc.Property{Name: "codec", Value: codec})
+		isNamed := slices.Contains(FixedSettings(newReport(run)), param.Codec.With(codec))
 		assert.Equal(t, want, isNamed, codec)
 	}
 }

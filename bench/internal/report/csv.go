@@ -1,7 +1,6 @@
 package report
 
 import (
-	"cmp"
 	"encoding/csv"
 	"io"
 	"maps"
@@ -87,12 +86,10 @@ func csvColumns(rows []csvRow) []csvColumn {
 		csvTextColumn("date", func(row csvRow) string { return row.report.Run.Started.UTC().Format(time.RFC3339) }),
 		csvTextColumn("commit", func(row csvRow) string { return ShortCommit(row.report.Run.Environment) }),
 		csvTextColumn("experiment", func(row csvRow) string { return row.report.Run.Experiment.Name }),
-		csvTextColumn("variant", func(row csvRow) string { return row.Variant.Label() }),
+		csvTextColumn("variant", func(row csvRow) string { return row.Variant.Name }),
 	}
 	for _, name := range csvSettings(rows) {
-		columns = append(columns, csvTextColumn(name, func(row csvRow) string {
-			return cmp.Or(row.Variant.Params[name], row.Variant.Setting(name))
-		}))
+		columns = append(columns, csvTextColumn(name, func(row csvRow) string { return row.Variant.ValueOf(name) }))
 	}
 	columns = append(columns,
 		csvTextColumn("status", csvRow.Status),
@@ -179,7 +176,7 @@ func csvComparisonColumns() []csvColumn {
 	percent := func(ratio float64) string { return csvNumber(100 * (ratio - 1)) }
 	return []csvColumn{
 		column("baseline", false, func(row csvRow) string {
-			return csvText(row.report.Variant(row.change.Baseline).Variant.Label())
+			return csvText(row.report.Variant(row.change.Baseline).Variant.Name)
 		}),
 		column("compared by", false, func(row csvRow) string { return results.MetricByKey(row.change.Metric).Name }),
 		column("change (%)", false, func(row csvRow) string { return percent(row.change.Ratio.Center) }),

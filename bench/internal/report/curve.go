@@ -6,6 +6,7 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/judge"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report/phrase"
 )
 
@@ -22,7 +23,7 @@ func (r *Report) CurveOf(result *judge.Result) *analysis.Curve {
 // curveTitle names a curve by its setting and conditions.
 func curveTitle(r *Report, c *analysis.Curve) string {
 	variants := r.variantsOf(c)
-	settings := phrase.Settings(c.Conditions, r.headingAxes(r.Run.Experiment.Axes, variants))
+	settings := param.Select(c.Conditions, r.headingAxes(r.Run.Experiment.Axes, variants)...).Flags()
 	return phrase.Join(" with ", "By "+c.Setting, r.withKindOfTime(settings, variants))
 }
 

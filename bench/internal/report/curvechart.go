@@ -140,7 +140,7 @@ func (c curveLine) series(metric *column, style chart.Style) chart.Series {
 		line.Points = append(line.Points, chart.Point{
 			X:       p.X,
 			Y:       e,
-			Tooltip: phrase.Join(", ", c.name, phrase.Setting(c.Setting, p.Value)) + ": " + value,
+			Tooltip: phrase.Join(", ", c.name, c.Field(&p).Flag()) + ": " + value,
 			Hollow:  len(c.good) > 0 && !slices.Contains(c.good, p.Variant),
 		})
 	}
@@ -229,7 +229,7 @@ func describeExtremes(c *analysis.Curve, metric *column) string {
 		return fmt.Sprintf("%s is %s at every value of %s.", metric.Quantity, value, c.Setting)
 	}
 	describe := func(p analysis.CurvePoint) string {
-		return phrase.WithUnit(&metric.Metric, p.Metrics[metric.Key]) + " at " + phrase.Setting(c.Setting, p.Value)
+		return phrase.WithUnit(&metric.Metric, p.Metrics[metric.Key]) + " at " + c.Field(&p).Flag()
 	}
 	text := fmt.Sprintf("%s ranges from %s to %s", metric.Quantity, describe(lowest), describe(highest))
 	if low := lowest.Metrics[metric.Key]; low.Hi > low.Lo && low.Hi >= highest.Metrics[metric.Key].Lo {

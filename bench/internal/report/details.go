@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
 )
@@ -93,31 +94,31 @@ func describeFailure(v *analysis.VariantSummary) doc.Paragraph {
 
 // storageDescriptions explains the values of storage, whose names are not self-explanatory.
 var storageDescriptions = map[string]string{
-	"wal":    "the Raft log is in a write-ahead log on disk",
-	"memory": "the Raft log is in memory",
+	param.StorageWAL.Value:    "the Raft log is in a write-ahead log on disk",
+	param.StorageMemory.Value: "the Raft log is in memory",
 }
 
 // Legend explains the values of target, calls and storage, for those that the run varies.
 func Legend(r *Report) []doc.Property {
 	var legend []doc.Property
-	add := func(axis string, describe func(value string) string) {
-		values := r.ValuesOf(axis)
+	add := func(s param.Setting[string], describe func(value string) string) {
+		values := r.ValuesOf(s.Name)
 		for _, value := range values {
 			if description := describe(value); description != "" && len(values) > 1 {
-				legend = append(legend, doc.Property{Name: phrase.Setting(axis, value), Value: description})
+				legend = append(legend, doc.Property{Name: s.With(value).Flag(), Value: description})
 			}
 		}
 	}
-	add("target", func(value string) string {
+	add(param.Target, func(value string) string {
 		for _, v := range r.Run.Variants {
-			if v.Params["target"] == value {
+			if v.Target() == value {
 				return v.TargetUsage
 			}
 		}
 		return ""
 	})
-	add("calls", func(value string) string { return phrase.Calls(value).Description })
-	add("storage", func(value string) string { return storageDescriptions[value] })
+	add(param.Calls, func(value string) string { return phrase.Calls(value).Description })
+	add(param.Storage, func(value string) string { return storageDescriptions[value] })
 	return legend
 }
 

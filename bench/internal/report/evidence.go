@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"raftlab/bench/internal/analysis"
-	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/stats"
@@ -112,8 +111,7 @@ func (r *Report) StateTradeOff(result *judge.Result) string {
 	label := "Trade-off"
 	ids := judge.VariantsOf(result.UndecidedFor(judge.ReasonTradeOff))
 	if len(ids) > 2 {
-		r.sortAsMeasured(ids)
-		label += " between " + listNames(r.shortNames(ids), humanize.List)
+		label += " between " + r.listVariants(ids)
 	}
 	change := func(c *analysis.Comparison) string { return phrase.Change(c) + r.LoadOf(result, c) }
 	return fmt.Sprintf("%s: compared with %s, %s %s, but %s.",

@@ -43,7 +43,7 @@ func LoadConditions(r *Report) []doc.Block {
 		loop = "open loop"
 	}
 	setup := phrase.Join(" · ", loop, describeHardware(r))
-	items := []doc.Property{{Name: "Settings", Value: formatProperties(c.Settings)}, {Name: "Setup", Value: setup}}
+	items := []doc.Property{{Name: "Settings", Value: c.Settings.Flags()}, {Name: "Setup", Value: setup}}
 	for _, p := range c.Presets {
 		items = append(items, doc.Property{Name: "Preset", Value: p.Summary()})
 	}

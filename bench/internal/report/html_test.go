@@ -17,6 +17,7 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/design"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/request"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/testsupport/runtest"
@@ -107,6 +108,7 @@ func TestInjection(t *testing.T) {
 		v.Variant.Params[attack] = fmt.Sprint(attack, i%2)
 		v.Variant.Params["chunking"] += attack
 		v.Variant.Name = attack
+		v.Key = param.Key{{Name: attack, Value: attack}}
 		v.Name = attack
 		r.ComparisonOf(v.Variant.ID).Verdict = attack
 		v.Error = attack

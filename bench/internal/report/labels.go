@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report/doc"
-	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 )
 
@@ -16,7 +16,7 @@ import (
 
 // alwaysLabeled holds the settings that a label names even if most variants have the same value,
 // because a throughput or a latency means nothing without them.
-var alwaysLabeled = []string{"target", "clients", "rate"}
+var alwaysLabeled = param.Names("target", "clients", "rate")
 
 // Labels names each of some variants by what sets it apart from the others, such as "16 clients".
 // It ignores the given settings, which a chart may have on an axis. A single variant has an empty
@@ -45,8 +45,8 @@ func (r *Report) labelAmong(v *analysis.VariantSummary, others []*analysis.Varia
 	if len(axes) == 0 {
 		return ""
 	}
-	unusual := phrase.Label(&v.Variant, r.unusualAxes(&v.Variant, axes))
-	complete := phrase.Label(&v.Variant, axes)
+	unusual := v.Variant.Key(r.unusualAxes(&v.Variant, axes)...).Label()
+	complete := v.Variant.Key(axes...).Label()
 	switch {
 	case len(axes) == 1 && complete != "":
 		return complete
@@ -62,7 +62,7 @@ const baselineLabel = "baseline"
 // inSentence adapts a label for use after a preposition.
 func inSentence(label string) string {
 	if label == baselineLabel {
-		return phrase.OrBaseline("")
+		return analysis.TheBaseline
 	}
 	return label
 }
@@ -78,7 +78,7 @@ func (r *Report) sharedLabel(variants ...*analysis.VariantSummary) string {
 			named = append(named, axis)
 		}
 	}
-	return r.withKindOfTime(phrase.Label(first, named), variants)
+	return r.withKindOfTime(first.Key(named...).Label(), variants)
 }
 
 // titleOf names a variant that is shown by itself. It returns "" if the run has no other.
@@ -92,7 +92,7 @@ func usualSettings(r *Report) doc.Paragraph {
 	for _, axis := range r.VaryingAxes() {
 		usual[axis] = r.usualValue(axis)
 	}
-	settings := phrase.Settings(usual, r.VaryingAxes())
+	settings := param.Select(usual, r.VaryingAxes()...).Flags()
 	if settings == "" {
 		return doc.Paragraph{}
 	}
@@ -111,7 +111,7 @@ func (r *Report) usualValue(axis string) string {
 	variants := r.Run.MeasuredVariants()
 	counts := map[string]int{}
 	for _, v := range variants {
-		if axis == "topology" && v.IsSimulated() { // that never goes without saying
+		if axis == param.Topology.Name && v.IsSimulated() { // that never goes without saying
 			continue
 		}
 		counts[v.Params[axis]]++

@@ -9,9 +9,9 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/results"
-	"raftlab/transport"
 )
 
 // resourcesSection shows on the page how busy the resources were, and which limits were hit.
@@ -167,15 +167,15 @@ func resourceName(r results.Resource) string {
 // onlySplits reports whether a limit has divided a variant's work into pieces that did not wait for each
 // other, which is its purpose. [LimitCell] reports the messages that could not be split.
 func onlySplits(limit string, v *analysis.VariantSummary) bool {
-	pipelinesChunks := v.Variant.LeaderSetting("peer-transport") != transport.PeerTransportUnary
-	sharesFsyncs := v.Variant.LeaderSetting("raft-loop") != "serial" || v.Variant.LeaderSetting("storage") != "wal"
+	pipelinesChunks := !v.Variant.LeaderHas(param.TransportUnary)
+	syncsEachBatch := v.Variant.LeaderHas(param.LoopSerial) && v.Variant.LeaderHas(param.StorageWAL)
 	switch limit {
-	case "chunk-size", "max-message-size":
+	case param.ChunkSize.Name, param.MaxMessageSize.Name:
 		return pipelinesChunks
-	case "append-size", "append-count":
-		return sharesFsyncs && pipelinesChunks && v.LimitsHit["inflight-messages"] == 0
-	case "batch-count", "batch-size": // batches that have to wait share an append
-		return sharesFsyncs
+	case param.AppendSize.Name, param.AppendCount.Name:
+		return !syncsEachBatch && pipelinesChunks && v.LimitsHit[param.InflightMessages.Name] == 0
+	case param.BatchCount.Name, param.BatchSize.Name: // batches that have to wait share an append
+		return !syncsEachBatch
 	}
 	return false
 }

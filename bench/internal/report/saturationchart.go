@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
@@ -18,7 +19,7 @@ const saturationMargin = 0.9
 
 // loadLine holds variants that differ only in one setting of the load, in its ascending order.
 type loadLine struct {
-	settings string // those that the variants share
+	settings param.Key // those that the variants share
 	variants []*analysis.VariantSummary
 }
 
@@ -37,20 +38,15 @@ func (l loadLine) saturationPoint() *analysis.VariantSummary {
 // loadLines groups the variants by all settings but one, and returns the longest lines first.
 func loadLines(r *Report, setting string) []loadLine {
 	others := slices.DeleteFunc(r.VaryingAxes(), func(axis string) bool { return axis == setting })
-	load := func(v *analysis.VariantSummary) float64 {
-		if setting == "rate" {
-			return v.Variant.Rate()
-		}
-		return analysis.LoadValue(v.Variant.Config[setting])
-	}
+	load := func(v *analysis.VariantSummary) float64 { return v.Variant.Field(setting).Mean() }
 	var lines []loadLine
 	for _, v := range WorkingVariants(r) {
 		p99 := v.Metrics[results.MetricP99].Center
 		if load(v) <= 0 || p99 <= 0 || analysis.IsFailedLatency(results.MetricP99, p99) {
 			continue
 		}
-		settings := phrase.Settings(v.Variant.Params, others)
-		i := slices.IndexFunc(lines, func(l loadLine) bool { return l.settings == settings })
+		settings := v.Variant.Key(others...)
+		i := slices.IndexFunc(lines, func(l loadLine) bool { return slices.Equal(l.settings, settings) })
 		if i < 0 {
 			i = len(lines)
 			lines = append(lines, loadLine{settings: settings})
@@ -67,7 +63,7 @@ func loadLines(r *Report, setting string) []loadLine {
 // SaturationChart plots a latency percentile against throughput as the offered rate or the number of
 // clients increases. It returns nil unless some variants differ only in one of these.
 func SaturationChart(r *Report, percentile string) *chart.Chart {
-	for _, setting := range []string{"rate", "clients"} {
+	for _, setting := range []string{param.Rate.Name, param.Clients.Name} {
 		if !slices.Contains(r.VaryingAxes(), setting) {
 			continue
 		}
@@ -96,7 +92,7 @@ func plotSaturation(r *Report, setting string, allLines []loadLine, latency *col
 			y := plottedEstimate(v, latency.Key)
 			tooltip := r.fullName(v) + ": " + phrase.Metric(throughput.Key, e) + ", " + phrase.Metric(latency.Key, y)
 			s.Points = append(s.Points, chart.Point{
-				X: e.Center, XLo: e.Lo, XHi: e.Hi, Y: y, Tooltip: tooltip, Label: v.Variant.Config[setting],
+				X: e.Center, XLo: e.Lo, XHi: e.Hi, Y: y, Tooltip: tooltip, Label: v.Variant.ValueOf(setting),
 				Hollow: v.Overloaded,
 			})
 		}
@@ -112,7 +108,10 @@ func plotSaturation(r *Report, setting string, allLines []loadLine, latency *col
 	c.X.WidestLabel = "500k "
 	c.AddSeries(all...)
 
-	meaning := map[string]string{"clients": "the number of clients", "rate": "the offered rate in ops/s"}[setting]
+	meaning := "the number of clients"
+	if setting == param.Rate.Name {
+		meaning = "the offered rate in ops/s"
+	}
 	c.AddCaption(fmt.Sprintf("%s. Labels give %s.", phrase.Capitalize(describeLoop(variants...)), meaning))
 	if slices.ContainsFunc(variants, func(v *analysis.VariantSummary) bool { return v.Overloaded }) {
 		c.AddCaption("Hollow markers are overloaded: their latency is at least the one shown.")
@@ -173,6 +172,6 @@ func describeSaturation(l loadLine, setting string, throughput, latency *column)
 			phrase.WithUnit(&metric.Metric, last.Metrics[metric.Key])
 	}
 	return fmt.Sprintf("going from %s to %s takes throughput %s and %s %s.",
-		phrase.Setting(setting, from.Variant.Config[setting]), last.Variant.Config[setting],
+		from.Variant.Field(setting).Flag(), last.Variant.ValueOf(setting),
 		change(throughput), latency.Name, change(latency))
 }

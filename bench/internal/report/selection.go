@@ -7,6 +7,7 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
@@ -87,7 +88,7 @@ func selectVariants(r *Report, hasData func(*analysis.VariantSummary) bool) *sel
 func referenceVariant(r *Report, candidates []*analysis.VariantSummary) *analysis.VariantSummary {
 	isBaseline := func(v *analysis.VariantSummary) bool { return v.Variant.Baseline }
 	first := candidates[max(0, slices.IndexFunc(candidates, isBaseline))]
-	for _, line := range loadLines(r, "clients") {
+	for _, line := range loadLines(r, param.Clients.Name) {
 		saturated := line.saturationPoint()
 		isEligible := slices.Contains(candidates, saturated) && isBaseline(saturated) == isBaseline(first)
 		if isEligible && slices.Contains(line.variants, first) {

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/report/phrase"
@@ -86,9 +87,9 @@ func distinguishingSettings(r *Report, v, other *analysis.VariantSummary) string
 	axes := slices.DeleteFunc(r.VaryingAxes(), func(axis string) bool {
 		return agreeOn(axis, v, []*analysis.VariantSummary{other})
 	})
-	label := phrase.Label(&v.Variant, axes)
+	label := v.Variant.Key(axes...).Label()
 	if label == "" { // only the other variant has chosen a value
-		return phrase.Settings(v.Variant.Config, axes)
+		return param.Select(v.Variant.Config, axes...).Label()
 	}
 	return label
 }

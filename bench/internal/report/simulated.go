@@ -1,12 +1,12 @@
 package report
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
@@ -47,7 +47,7 @@ func ceilingSection(r *Report) doc.Section {
 				params := map[string]string{}
 				maps.Copy(params, twin.Variant.Params)
 				maps.Copy(params, v.Variant.Params)
-				t.AddRow(phrase.Settings(params, r.VaryingAxes()),
+				t.AddRow(param.Select(params, r.VaryingAxes()...).Flags(),
 					phrase.Metric(result.Metric, measured), phrase.Metric(result.Metric, simulated), gap)
 			}
 		}
@@ -63,14 +63,9 @@ func (r *Report) simulatedTwins(v *analysis.VariantSummary) []*analysis.VariantS
 	}
 	return slices.DeleteFunc(WorkingVariants(r), func(twin *analysis.VariantSummary) bool {
 		differs := func(axis string) bool {
-			isShared := axis != "topology" && setting.NameOf(axis) != results.CoresKey
-			return isShared && valueOf(twin, axis) != valueOf(v, axis)
+			isShared := axis != param.Topology.Name && setting.NameOf(axis) != param.Cores.Name
+			return isShared && twin.Variant.ValueOf(axis) != v.Variant.ValueOf(axis)
 		}
 		return !twin.Variant.IsSimulated() || slices.ContainsFunc(r.Run.Experiment.Axes, differs)
 	})
-}
-
-// valueOf returns a variant's value of an axis. Unlike the effective value, it has both sizes of a mix.
-func valueOf(v *analysis.VariantSummary, axis string) string {
-	return cmp.Or(v.Variant.Params[axis], v.Variant.Setting(axis))
 }

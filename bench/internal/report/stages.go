@@ -139,7 +139,7 @@ func formatAttribution(r *Report, a *analysis.Attribution) string {
 	}
 	return fmt.Sprintf("%s %s longer with %s than with %s%s. %s of that is spent %s.",
 		phrase.Capitalize(requestsTake(a.Stage.Path(), a.Subset)), humanize.Latency(extra.Center),
-		r.NameOf(a.Slower), r.NameOf(a.Faster), interval, fraction, describeStage(a.Stage).spent)
+		r.Variant(a.Slower).NameInSentence(), r.Variant(a.Faster).NameInSentence(), interval, fraction, describeStage(a.Stage).spent)
 }
 
 // formatLargestStage says how long a subset of the requests takes, and how much of it is one stage. It

@@ -84,7 +84,7 @@ func ChangeStat(r *Report, c *analysis.Comparison) doc.Stat {
 	if !isDecided || c.Problem != nil || c.Warning != nil {
 		return doc.Stat{}
 	}
-	variant, baseline := phrase.OrBaseline(c.Name), phrase.OrBaseline("")
+	variant, baseline := phrase.OrBaseline(c.Name), analysis.TheBaseline
 	var conditions string
 	if c.Variant != "" {
 		pair := []*analysis.VariantSummary{r.Variant(c.Variant), r.Variant(c.Baseline)}
@@ -131,7 +131,7 @@ func GoodValuesStat(r *Report, c *analysis.Curve) doc.Stat {
 	var values []string
 	for _, p := range c.Points {
 		if r.Answer.Row(p.Variant).Advice == judge.Use {
-			values = append(values, phrase.SettingValue(c.Setting, p.Value))
+			values = append(values, c.Field(&p).Cell())
 		}
 	}
 	return doc.Stat{

@@ -8,6 +8,7 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/judge"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
@@ -65,9 +66,9 @@ const maxConditionColumns = 2
 func variantsTable(r *Report, all []judge.Result, abridge bool) (t doc.Table, isComplete bool) {
 	list := newVariantList(r, all)
 	// The number of keys merely follows from the value size.
-	axes := slices.DeleteFunc(r.ConditionAxes(), func(axis string) bool { return axis == "keys" })
+	axes := slices.DeleteFunc(r.ConditionAxes(), func(axis string) bool { return axis == param.Keys.Name })
 	saysMoreThanColumns := func(result judge.Result) bool {
-		inColumns := phrase.Settings(result.Conditions, r.Run.Experiment.Axes)
+		inColumns := param.Select(result.Conditions, r.Run.Experiment.Axes...).Flags()
 		heading := r.FormatConditions(result.Conditions)
 		return heading != inColumns && heading != defaultSettings
 	}
@@ -115,6 +116,7 @@ func fillVariantsTable(
 	}
 
 	isComplete = true
+	var keys []param.Key // of the rows that are not subheadings
 	for _, group := range list.Groups {
 		group.Rows = slices.DeleteFunc(group.Rows, func(row variantRow) bool { return isLeftToCurves(r, row.Variant.ID) })
 		for i, row := range group.Rows {
@@ -126,10 +128,11 @@ func fillVariantsTable(
 				continue
 			}
 			t.AddRow(row.plainCells(axes, columns)...)
+			keys = append(keys, row.Key)
 		}
 	}
 	if hasLimits { // make room for its text
-		moveSettingToHeading(&t, len(axes))
+		moveSettingToHeading(&t, len(axes), keys)
 	}
 	t.DropEmptyColumns()
 	return t, isComplete
@@ -162,7 +165,7 @@ const deltaHeading = "vs baseline [" + phrase.CILabel + "]"
 func (row *variantRow) plainCells(axes []string, columns []column) []string {
 	var cells []string
 	for _, axis := range axes {
-		cells = append(cells, phrase.SettingValue(axis, row.Conditions[axis]))
+		cells = append(cells, param.NewField(axis, row.Conditions[axis]).Cell())
 	}
 	cells = append(cells, row.Name)
 	for i := range columns {
@@ -202,22 +205,15 @@ func rangeHeading(r *Report, metric string) string {
 	return phrase.IntervalHeading(estimates)
 }
 
-// moveSettingToHeading shortens a column whose cells all give a value of the same setting, such as
-// "chunking=none": the setting becomes the heading, and the cells keep the values.
-func moveSettingToHeading(t *doc.Table, column int) {
-	rows := slices.DeleteFunc(slices.Clone(t.Rows), doc.IsSubheading)
-	if len(rows) == 0 {
-		return
-	}
-	name, _, _ := strings.Cut(rows[0][column], "=")
-	isOther := func(row []string) bool {
-		return !strings.HasPrefix(row[column], name+"=") || strings.Count(row[column], "=") > 1
-	}
-	if slices.ContainsFunc(rows, isOther) {
+// moveSettingToHeading shortens the column that has the keys of a table's rows, if all are values of the same
+// setting, such as chunking=none: the setting becomes the heading, and the cells keep the values.
+func moveSettingToHeading(t *doc.Table, column int, keys []param.Key) {
+	name := param.OnlySetting(keys)
+	if name == "" {
 		return
 	}
 	t.Columns[column].Heading = name
-	for _, row := range rows {
-		row[column] = strings.TrimPrefix(row[column], name+"=")
+	for i, row := range slices.DeleteFunc(slices.Clone(t.Rows), doc.IsSubheading) {
+		row[column] = keys[i].Values()
 	}
 }

@@ -43,7 +43,7 @@ func TestTextIsSelfExplanatory(t *testing.T) {
 	r.Run.Trials[0].Warnings.Add(results.WarnElection.New())
 	Analyze(r)
 	text := unwrap(renderText(t, r))
-	assert.Contains(t, text, "chunking=raft/chunk-size=1MiB, repetition 1: a leader election occurred")
+	assert.Contains(t, text, "chunking=raft chunk-size=1MiB, repetition 1: a leader election occurred")
 	assert.NotContains(t, text, "v01")
 }
 
@@ -104,13 +104,4 @@ func TestBriefReportIsAbridged(t *testing.T) {
 	outputs := renderBoth(t, r)
 	assert.Contains(t, outputs["text"], "! failure 4 ! The HTML report has 2 more failures.")
 	assert.Contains(t, outputs["HTML"], "<li>failure 6</li>")
-}
-
-func TestSoleVariantGoesByItsTarget(t *testing.T) {
-	run := runAt(1000)
-	run.Variants = run.Variants[:1]
-	run.Variants[0].Name = results.Unnamed
-	run.Trials[0].Warnings.Add(results.WarnElection.New())
-	text := unwrap(renderText(t, newReport(run)))
-	assert.Contains(t, text, "raftkv, repetition 1: a leader election")
 }

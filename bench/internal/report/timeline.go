@@ -9,6 +9,7 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/report/phrase"
@@ -41,7 +42,7 @@ func timelineCharts(r *Report) []*chart.Chart {
 	var perSchedule []*analysis.VariantSummary
 	for _, v := range variants {
 		i := slices.IndexFunc(perSchedule, func(other *analysis.VariantSummary) bool {
-			return other.Variant.Params["events"] == v.Variant.Params["events"]
+			return !v.Variant.DiffersIn(param.Events.Name, &other.Variant)
 		})
 		switch {
 		case i < 0:

@@ -9,6 +9,7 @@ import (
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/judge"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/transport"
@@ -50,31 +51,33 @@ func (r *Report) ExplainUnexercised(result *judge.Result) string {
 }
 
 // unexercisedValues returns the values that the load cannot tell apart.
-func (r *Report) unexercisedValues(u *analysis.Unexercised) []string {
-	var values []string
+func (r *Report) unexercisedValues(u *analysis.Unexercised) []param.Field {
+	var fields []param.Field
 	for _, id := range u.Variants {
-		v := &r.Variant(id).Variant
-		values = append(values, cmp.Or(v.Params[u.Setting], v.Setting(u.Setting)))
+		fields = append(fields, r.Variant(id).Variant.Field(u.Setting))
 	}
-	return values
+	return fields
 }
 
 // describeTooSmall names the values of a limit that every write exceeds.
 func (r *Report) describeTooSmall(u *analysis.Unexercised) string {
 	limit, _ := results.LookupByteLimit(u.Setting) // no other setting can be too small
-	values := r.unexercisedValues(u)
-	slices.SortFunc(values, func(a, b string) int { return cmp.Compare(analysis.LoadValue(a), analysis.LoadValue(b)) })
+	fields := r.unexercisedValues(u)
+	slices.SortFunc(fields, func(a, b param.Field) int { return cmp.Compare(a.Mean(), b.Mean()) })
+	var values []string
+	for _, f := range slices.Compact(fields) {
+		values = append(values, f.Value)
+	}
 	return fmt.Sprintf("Every write exceeds %s=%s (in bytes), so %s. %s.",
-		u.Setting, humanize.List(slices.Compact(values)), limit.Effect, phrase.Capitalize(limit.Remedy))
+		u.Setting, humanize.List(values), limit.Effect, phrase.Capitalize(limit.Remedy))
 }
 
 // describeLargeEnough names the smallest of the values that the load cannot tell apart.
 func (r *Report) describeLargeEnough(result *judge.Result, u *analysis.Unexercised) string {
-	values := r.unexercisedValues(u)
 	otherAxes := slices.DeleteFunc(r.comparedAxes(result), func(axis string) bool { return axis == u.Setting })
-	conditions := phrase.Join(" and ", "this load", phrase.Settings(r.Variant(u.Variants[0]).Variant.Params, otherAxes))
+	conditions := phrase.Join(" and ", "this load", r.Variant(u.Variants[0]).Variant.Key(otherAxes...).Flags())
 	return fmt.Sprintf("With %s, %s is large enough: %s.",
-		conditions, phrase.Setting(u.Setting, values[0]), results.EvidenceOf(u.Lacks).Observed)
+		conditions, r.unexercisedValues(u)[0].Flag(), results.EvidenceOf(u.Lacks).Observed)
 }
 
 // ExplainSnapshots names the settings that did not apply to the snapshots that the variants of some
@@ -90,8 +93,9 @@ func (r *Report) ExplainSnapshots(of ...judge.Result) string {
 		if !slices.ContainsFunc(trials, (*results.Trial).SentSnapshot) {
 			continue
 		}
-		if value := v.LeaderSetting("chunking"); value != "" && !transport.LookupChunking(value).BoundsFrames() {
-			ignored = append(ignored, phrase.Setting("chunking", value))
+		chunking := v.LeaderField(param.Chunking.Name)
+		if chunking.Value != "" && !transport.LookupChunking(chunking.Value).BoundsFrames() {
+			ignored = append(ignored, chunking.Flag())
 		}
 	}
 	if len(ignored) == 0 {

@@ -7,9 +7,9 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/judge"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/doc/chart"
-	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
@@ -130,7 +130,8 @@ type variantGroup struct {
 
 type variantRow struct {
 	*analysis.VariantSummary
-	Name       string            // omits the conditions
+	Key        param.Key         // unlike that of the summary, it is empty only if the variant chooses no compared setting
+	Name       string            // Key as text
 	Conditions map[string]string // of its result
 	IsGood     bool              // it is to be used
 	IsBaseline bool              // of the other rows
@@ -179,12 +180,17 @@ func newVariantGroup(r *Report, result *judge.Result) variantGroup {
 	comparedAxes := r.comparedAxes(result)
 	for _, id := range result.Variants() {
 		v := r.Variant(id)
-		name := phrase.WithElectionTimeout(cmp.Or(v.Name, phrase.Settings(v.Variant.Params, comparedAxes)), &v.Variant)
+		key := v.Key
+		if len(key) == 0 {
+			key = v.Variant.Key(comparedAxes...)
+		}
+		name := v.Variant.NoteElectionTimeout(key).Flags()
 		if name == "" && len(result.Variants()) > 1 && v.Variant.Baseline {
 			name = "baseline"
 		}
 		group.Rows = append(group.Rows, variantRow{
 			VariantSummary: v,
+			Key:            key,
 			Name:           name,
 			Conditions:     result.Conditions,
 			IsGood:         result.Recommends(id),

@@ -6,6 +6,7 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
 	"raftlab/kv/setting"
 )
@@ -40,7 +41,7 @@ func (r *resolver) checkEffect(m *experiment.Matrix) error {
 	switch {
 	case hasExternal && len(r.Endpoints) == 0:
 		return results.Usagef("topology=external requires --endpoints")
-	case slices.Contains(m.Axes, results.ServerBinKey) && !startsServer:
+	case slices.Contains(m.Axes, param.ServerBin.Name) && !startsServer:
 		return results.Usagef("server-bin varies, but no variant starts a raftkv binary; use --set topology=multi-process")
 	case r.IsGate() && !m.Design.Compares():
 		return results.Usagef("--max-regression has nothing to compare; " +

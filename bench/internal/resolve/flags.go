@@ -6,6 +6,7 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 	"raftlab/bench/internal/study/explain"
@@ -56,7 +57,7 @@ func (r *resolver) applySettings(e *experiment.Experiment) error {
 func applyExplain(e *experiment.Experiment) error {
 	for _, f := range []experiment.Field{
 		{Key: "topology", Value: cluster.Simulated},
-		{Key: "target", Value: results.TargetRaftkv},
+		{Key: "target", Value: param.TargetRaftkv.Value},
 	} {
 		if given := e.Explicit()[f.Key]; given != "" && given != f.Value {
 			return results.Usagef("--explain implies %s=%s, so it cannot use %[1]s=%[3]s; remove one of the two",

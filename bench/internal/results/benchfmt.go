@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"raftlab/bench/internal/param"
 )
 
 // writeBenchfmt writes the valid measured trials of a run in the Go benchmark format, which
@@ -83,7 +85,7 @@ func writeBenchfmtSettings(b *strings.Builder, run *Run) {
 	for _, v := range run.MeasuredVariants() {
 		for name, value := range v.Config {
 			// Like the commit, the path of the build must not keep benchstat from comparing two builds.
-			if _, isInName := v.Params[name]; !isInName && value != "" && name != ServerBinKey {
+			if _, isInName := v.Params[name]; !isInName && value != "" && name != param.ServerBin.Name {
 				values[name] = append(values[name], strings.Join(strings.Fields(value), " "))
 			}
 		}
@@ -139,10 +141,10 @@ func benchmarkName(run *Run, v *Variant) string {
 	}
 
 	var b strings.Builder
-	op := cmp.Or(v.Config["op"], "put")
+	op := cmp.Or(param.Op.Of(v.Config), param.OpPut.Value)
 	b.WriteString("Benchmark" + strings.ToUpper(op[:1]) + op[1:])
 	for _, key := range keys {
-		if value, ok := v.Params[key]; ok && key != "op" {
+		if value, ok := v.Params[key]; ok && key != param.Op.Name {
 			b.WriteString("/" + key + "=" + nameEscaper.Replace(value))
 		}
 	}

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"raftlab/bench/internal/param"
+
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/perf/benchfmt"
@@ -77,11 +79,11 @@ func TestBenchfmtHasFixedSettings(t *testing.T) {
 		run.Variants[i].Role = RoleMeasured
 		run.Variants[i].Params = map[string]string{"clients": fmt.Sprint(i + 1)}
 		run.Variants[i].Config = map[string]string{
-			"clients":    fmt.Sprint(i + 1),
-			"conns":      fmt.Sprint(min(i+1, 2)),
-			"value-size": "1KiB",
-			"events":     "kill leader at 1s;\nrestart killed at 2s",
-			ServerBinKey: "old/raftkv",
+			"clients":            fmt.Sprint(i + 1),
+			"conns":              fmt.Sprint(min(i+1, 2)),
+			"value-size":         "1KiB",
+			"events":             "kill leader at 1s;\nrestart killed at 2s",
+			param.ServerBin.Name: "old/raftkv",
 		}
 	}
 	reader := benchfmt.NewReader(strings.NewReader(benchfmtText(t, run)), ResultsFile)
@@ -93,7 +95,7 @@ func TestBenchfmtHasFixedSettings(t *testing.T) {
 			assert.Equal(t, "1,2", line.GetConfig("conns"))
 			assert.Equal(t, "kill leader at 1s; restart killed at 2s", line.GetConfig("events"))
 			assert.Empty(t, line.GetConfig("clients"))
-			assert.Empty(t, line.GetConfig(ServerBinKey))
+			assert.Empty(t, line.GetConfig(param.ServerBin.Name))
 		}
 	}
 	assert.Equal(t, 2, lines)

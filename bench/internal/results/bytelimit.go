@@ -1,7 +1,7 @@
 package results
 
 import (
-	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/param"
 	"raftlab/kv/setting"
 )
 
@@ -15,9 +15,11 @@ type ByteLimit struct {
 }
 
 var byteLimits = map[string]ByteLimit{
-	"batch-size":     {Effect: "batching is off", Remedy: "use batch-count to limit the number of writes"},
-	"append-size":    {Effect: "each append has one entry", Remedy: "try several times the value-size"},
-	"inflight-bytes": {Effect: "pipelining is off", Remedy: "use inflight-messages to limit the number of appends"},
+	param.BatchSize.Name:  {Effect: "batching is off", Remedy: "use batch-count to limit the number of writes"},
+	param.AppendSize.Name: {Effect: "each append has one entry", Remedy: "try several times the value-size"},
+	param.InflightBytes.Name: {
+		Effect: "pipelining is off", Remedy: "use inflight-messages to limit the number of appends",
+	},
 }
 
 // LookupByteLimit describes the setting with a key such as batch-size or batch-size@1, if it is a [ByteLimit].
@@ -32,10 +34,7 @@ func (v *Variant) EveryWriteExceeds(key string) bool {
 	if _, ok := LookupByteLimit(key); !ok {
 		return false
 	}
-	var values load.SizeMix
-	if err := values.UnmarshalText([]byte(v.Setting("value-size"))); err != nil {
-		return false
-	}
-	limit, err := setting.ParseSize(v.Setting(key))
-	return err == nil && limit > 0 && limit <= values.Min()
+	values, hasValues := param.ValueSize.Lookup(v.Config)
+	limit, _ := v.Field(key).Number()
+	return hasValues && limit > 0 && limit <= float64(values.Min())
 }

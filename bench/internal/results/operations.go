@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/param"
 )
 
 // AllOperations can be used in place of an operation type to refer to all operations together.
@@ -100,20 +100,18 @@ func (v *Variant) OperationTypes() []string {
 
 // operationKinds returns those of put, get, scan, insert and rmw that the workload has.
 func (v *Variant) operationKinds() []string {
-	if op := v.Config["op"]; op != "mixed" {
-		return []string{cmp.Or(op, "put")}
+	if !v.Has(param.OpMixed) {
+		return []string{cmp.Or(param.Op.Of(v.Config), param.OpPut.Value)}
 	}
-	ratio := func(name string, missing float64) float64 {
-		if value, err := strconv.ParseFloat(v.Config[name], 64); err == nil {
-			return value
-		}
-		return missing
+	readRatio, isRecorded := param.ReadRatio.Lookup(v.Config)
+	if !isRecorded {
+		readRatio = 0.5
 	}
 	mix := load.Config{
-		ReadRatio:   ratio("read-ratio", 0.5),
-		ScanRatio:   ratio("scan-ratio", 0),
-		InsertRatio: ratio("insert-ratio", 0),
-		RMWRatio:    ratio("rmw-ratio", 0),
+		ReadRatio:   readRatio,
+		ScanRatio:   param.ScanRatio.Of(v.Config),
+		InsertRatio: param.InsertRatio.Of(v.Config),
+		RMWRatio:    param.RMWRatio.Of(v.Config),
 	}
 
 	var kinds []string
@@ -132,12 +130,12 @@ func (v *Variant) operationKinds() []string {
 
 // sizeClasses returns "small", "large" or both, or nil if large-value-size is not set.
 func (v *Variant) sizeClasses() []string {
-	switch size, ratio := v.Config["large-value-size"], v.Config["large-value-ratio"]; {
-	case size == "", size == "0":
+	switch ratio, hasRatio := param.LargeValueRatio.Lookup(v.Config); {
+	case param.LargeValueSize.Of(v.Config) == 0:
 		return nil
-	case ratio == "0":
+	case hasRatio && ratio == 0:
 		return []string{"small"}
-	case ratio == "1":
+	case ratio == 1:
 		return []string{"large"}
 	}
 	return []string{"small", "large"}

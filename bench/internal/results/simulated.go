@@ -3,13 +3,12 @@ package results
 import (
 	"cmp"
 	"slices"
-	"strconv"
 
-	"raftlab/kv/setting"
+	"raftlab/bench/internal/param"
 )
 
 // IsSimulated reports whether the variant's trials ran in virtual time.
-func (v *Variant) IsSimulated() bool { return v.Config["topology"] == "simulated" }
+func (v *Variant) IsSimulated() bool { return v.Has(param.TopologySimulated) }
 
 // Cores returns the cores of each simulated node, beginning with the first leader. A node with 0 computes
 // for free, as all do in a run that has not recorded the setting. It returns nil for a variant in real time.
@@ -17,17 +16,12 @@ func (v *Variant) Cores() []float64 {
 	if !v.IsSimulated() {
 		return nil
 	}
-	nodes, _ := strconv.ParseUint(v.Config["nodes"], 10, 8)
+	const maxNodes = 255 // a corrupt record must not exhaust the memory
 	var all []float64
-	for i := range max(1, nodes) {
-		all = append(all, v.coresOf(i+1))
+	for i := range uint64(min(max(1, param.Nodes.Of(v.Config)), maxNodes)) {
+		all = append(all, param.Cores.OfNode(v.Config, i+1))
 	}
 	return all
-}
-
-func (v *Variant) coresOf(node uint64) float64 {
-	cores, _ := strconv.ParseFloat(v.Config[setting.KeyFor(v.Config, CoresKey, node)], 64)
-	return cores
 }
 
 // HasFreeCPU reports whether the variant is simulated, and computing takes no time on any of its nodes.
@@ -130,7 +124,7 @@ func (v *Variant) IsOptimistic(t *Trial, m *Metric) bool {
 		}
 	}
 	return slices.ContainsFunc(usage.Of(ResourceNodeCPU), func(cpu Utilization) bool {
-		return cpu.IsSaturated() || cpu.Busy*v.coresOf(cpu.Node) > maxUsableCores
+		return cpu.IsSaturated() || cpu.Busy*param.Cores.OfNode(v.Config, cpu.Node) > maxUsableCores
 	})
 }
 

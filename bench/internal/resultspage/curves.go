@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 
 	"raftlab/bench/internal/report"
@@ -112,3 +113,8 @@ func (g *variantGroup) series(metric *results.Metric, style chart.Style) (measur
 	}
 	return measured, ceiling
 }
+
+var numberWithUnit = regexp.MustCompile(`^([\d.]+)([\pL/]+)$`)
+
+// spaceUnit separates the label of a tick from its unit, as in prose: "4MiB" becomes "4 MiB".
+func spaceUnit(value string) string { return numberWithUnit.ReplaceAllString(value, "$1 $2") }

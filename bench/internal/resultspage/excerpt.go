@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -63,7 +62,7 @@ func (e excerpt) WithCeiling(simulation excerpt) (excerpt, error) {
 func (row *variantRow) matches(selector string) bool {
 	for setting := range strings.SplitSeq(selector, ",") {
 		name, value, _ := strings.Cut(strings.TrimSpace(setting), "=")
-		if cmp.Or(row.Variant.Params[name], row.Variant.Config[name]) != value {
+		if row.Variant.ValueOf(name) != value {
 			return false
 		}
 	}

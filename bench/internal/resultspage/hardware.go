@@ -3,9 +3,9 @@ package main
 import (
 	"fmt"
 	"slices"
-	"strconv"
 
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
 	"raftlab/kv/setting"
@@ -23,7 +23,7 @@ func checkHardware(r *report.Report) error {
 		}
 		if share > maxBandwidthShare {
 			return fmt.Errorf("%s writes %.1f%% of what its bandwidth allows, but the limit is %.0f%%; measure it for longer",
-				row.Variant.Label(), 100*share, 100*maxBandwidthShare)
+				row.Variant.Name, 100*share, 100*maxBandwidthShare)
 		}
 	}
 	return nil
@@ -34,7 +34,7 @@ func checkHardware(r *report.Report) error {
 // overstated throughput, because it is a share of time.
 func bandwidthShare(config map[string]string, bytesPerS float64) (float64, error) {
 	// TCP's limits are left out, because a run can exceed what is expected under link-loss.
-	names := []string{"nodes", "storage", "op", "read-ratio", "link-bandwidth", "nic-bandwidth", "disk-bandwidth"}
+	names := param.Names("nodes", "storage", "op", "read-ratio", "link-bandwidth", "nic-bandwidth", "disk-bandwidth")
 	s := experiment.DefaultSettings(experiment.NewRegistry())
 	for key, value := range config {
 		if !slices.Contains(names, setting.NameOf(key)) {
@@ -46,9 +46,8 @@ func bandwidthShare(config map[string]string, bytesPerS float64) (float64, error
 	}
 	load := s.LoadConfig()
 	written := bytesPerS * load.PutRatio()
-	if config["compression"] != "none" {
-		saved, _ := strconv.ParseFloat(config["value-compressibility"], 64)
-		written *= 1 - saved
+	if param.Compression.In(config) != param.CompressionNone {
+		written *= 1 - param.ValueCompressibility.Of(config)
 	}
 	shareOf := func(bandwidth setting.Rate) float64 {
 		if bandwidth == 0 {

@@ -113,7 +113,7 @@ func describeSubject(r *report.Report, ids []string) string {
 	var stores []string
 	for _, v := range r.Run.Variants {
 		if slices.Contains(ids, v.ID) {
-			stores = append(stores, v.Params["target"])
+			stores = append(stores, v.Target())
 		}
 	}
 	if stores = slices.Compact(stores); len(stores) == 1 && r.Run.ComparesStores() {

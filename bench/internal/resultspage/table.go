@@ -77,7 +77,7 @@ func groupsOf(r *report.Report) []variantGroup {
 		for _, row := range group.rows {
 			row.change = analysis.Comparison{}
 			row.isBaseline = false
-			if row.Variant.Config["events"] == "none" {
+			if !row.Variant.HasEvents() {
 				healthy = append(healthy, row)
 			} else {
 				faulty = append(faulty, row)

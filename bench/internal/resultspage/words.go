@@ -3,14 +3,13 @@ package main
 import (
 	"cmp"
 	"maps"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
 
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/judge"
+	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
@@ -21,132 +20,78 @@ import (
 // loads, links and faults in words, and use name=value only for the settings that they compare.
 
 // conditionPhrases describes values of settings. An empty phrase goes without saying.
-var conditionPhrases = map[string]string{
-	"peer-transport=stream":       "streamed chunks",
-	"peer-transport=unary":        "one RPC per chunk",
-	"op=put":                      "puts",
-	"op=get":                      "gets",
-	"op=mixed":                    "puts and gets",
-	"key-distribution=sequential": "sequential keys",
-	"value-compressibility=0":     "random values",
-	"storage=memory":              "",
-	"storage=wal":                 "log on disk",
+var conditionPhrases = map[param.Field]string{
+	param.TransportStream: "streamed chunks",
+	param.TransportUnary:  "one RPC per chunk",
+	param.OpPut:           "puts",
+	param.OpGet:           "gets",
+	param.OpMixed:         "puts and gets",
+	param.KeyDistribution.With(load.Sequential): "sequential keys",
+	param.ValueCompressibility.With("0"):        "random values",
+	param.Rate.With("0"):                        "closed loop",
+	param.StorageMemory:                         "",
+	param.StorageWAL:                            "log on disk",
 }
 
 // conditionOrder is the order of the phrases. Those of other settings follow alphabetically.
-var conditionOrder = []string{
-	"peer-transport", "max-message-size", "op", "value-size", "clients", "rate", "storage",
-}
-
-// linkSettings are the settings that describeLink covers.
-var linkSettings = []string{"link-delay", "link-bandwidth", "link-jitter", "link-loss"}
+var conditionOrder = param.Names(
+	"peer-transport", "max-message-size", "op", "value-size", "clients", "rate", "storage", "link-delay",
+)
 
 // sizeSettings are the settings that [phrase.ValueSizes] covers.
-var sizeSettings = []string{"value-size", "large-value-size", "large-value-ratio"}
+var sizeSettings = param.Names("value-size", "large-value-size", "large-value-ratio")
 
-// inWords returns a phrase for each setting, except that the link and a mix of sizes get one each.
+// inWords returns a phrase for each setting, except that a mix of sizes gets one for all of its settings.
 func inWords(settings map[string]string) []string {
-	names := slices.Clone(conditionOrder)
-	for _, name := range slices.Sorted(maps.Keys(settings)) {
-		if !slices.Contains(names, name) && !slices.Contains(linkSettings, name) {
-			names = append(names, name)
-		}
+	key := slices.Concat(param.Select(settings, conditionOrder...), param.Sorted(settings).Without(conditionOrder...))
+	isMixed := key.Has(param.LargeValueSize.Name)
+	if isMixed {
+		key = key.Without(sizeSettings...)
 	}
-	isMixed := settings["large-value-size"] != ""
 	var phrases []string
-	for _, name := range names {
-		switch value := settings[name]; {
-		case value == "", isMixed && slices.Contains(sizeSettings, name):
-		default:
-			phrases = append(phrases, describeCondition(name, value))
+	for _, f := range key {
+		if text := describeCondition(f, settings); text != "" {
+			phrases = append(phrases, text)
 		}
-	}
-	if slices.ContainsFunc(linkSettings, func(name string) bool { return settings[name] != "" }) {
-		phrases = append(phrases, describeLink(settings))
 	}
 	if isMixed {
 		phrases = append(phrases, phrase.ValueSizes(settings))
 	}
-	return slices.DeleteFunc(phrases, func(phrase string) bool { return phrase == "" })
+	return phrases
 }
 
-func describeCondition(name, value string) string {
-	if text, ok := conditionPhrases[name+"="+value]; ok {
+// describeCondition is like [param.Field.Sentence] for one of some settings, but also words the load and the
+// choices that the page does not compare.
+func describeCondition(f param.Field, settings map[string]string) string {
+	if text, ok := conditionPhrases[f]; ok {
 		return text
 	}
-	quantity := spaceUnit(phrase.SettingValue(name, value))
-	switch name {
-	case "calls":
-		return cmp.Or(phrase.Calls(value).Noun, phrase.Setting(name, value))
-	case "max-message-size":
-		return quantity + " limit"
-	case results.CoresKey:
-		return value + "-core nodes"
-	case "disk-delay":
-		return quantity + " fsync delay"
-	case "disk-bandwidth":
-		return quantity + " disks"
-	case "nic-bandwidth":
-		return quantity + " interfaces"
-	case "think-time":
-		return quantity + " think time"
-	case "value-size":
-		return quantity + " values"
-	case "value-compressibility":
-		return "values that compress by " + formatFraction(value)
-	case "clients":
-		return phrase.Clients(value)
-	case "rate":
-		return cmp.Or(phrase.SpecialMeaning(name, value), "open loop at "+value+" ops/s")
+	switch f.Name {
+	case param.Calls.Name:
+		return cmp.Or(phrase.Calls(f.Value).Noun, f.Flag())
+	case param.MaxMessageSize.Name:
+		return f.Cell() + " limit"
+	case param.ThinkTime.Name:
+		return humanize.Latency(param.ThinkTime.Of(settings)) + " think time"
+	case param.ValueCompressibility.Name:
+		return "values that compress by " + humanize.Percent(param.ValueCompressibility.Of(settings))
+	case param.Rate.Name:
+		return "open loop at " + f.Value + " ops/s"
 	}
-	return phrase.Setting(name, value)
+	return f.Sentence()
 }
-
-// describeLink describes the network between the nodes.
-func describeLink(settings map[string]string) string {
-	isSet := func(name string) bool { return !slices.Contains([]string{"", "0", "0s"}, settings[name]) }
-	var properties []string
-	if delay, err := time.ParseDuration(settings["link-delay"]); err == nil && delay > 0 {
-		properties = append(properties, humanize.Latency(2*delay)+" round trip")
-	}
-	if isSet("link-bandwidth") {
-		properties = append(properties, spaceUnit(settings["link-bandwidth"]))
-	}
-	if isSet("link-jitter") {
-		properties = append(properties, spaceUnit(settings["link-jitter"])+" jitter")
-	}
-	if isSet("link-loss") {
-		properties = append(properties, formatFraction(settings["link-loss"])+" packet loss")
-	}
-	if len(properties) == 0 {
-		return "loopback"
-	}
-	return "link with " + humanize.List(properties)
-}
-
-// formatFraction formats the value of a setting as a percentage.
-func formatFraction(value string) string {
-	fraction, _ := strconv.ParseFloat(value, 64)
-	return humanize.Percent(fraction)
-}
-
-var numberWithUnit = regexp.MustCompile(`^([\d.]+)([\pL/]+)$`)
-
-// spaceUnit separates the value of a setting from its unit, as in prose: "4MiB" becomes "4 MiB".
-func spaceUnit(value string) string { return numberWithUnit.ReplaceAllString(value, "$1 $2") }
 
 // describeConditions returns phrases for the conditions of a result, and for the settings that its whole
 // run shares, unless the page states them once for all runs.
 func describeConditions(r *report.Report, conditions map[string]string) []string {
 	settings := map[string]string{}
 	shared := r.Conditions()
-	for _, s := range slices.Concat(shared.Settings, shared.Defaults) {
-		if !slices.Contains([]string{"target", "nodes", "codec", results.ServerBinKey}, s.Name) {
-			settings[s.Name] = s.Value
-		}
+	statedOnce := param.Names("target", "nodes", "codec", "server-bin")
+	for _, f := range slices.Concat(shared.Settings, shared.Defaults).Without(statedOnce...) {
+		settings[f.Name] = f.Value
 	}
 	maps.Copy(settings, conditions)
-	delete(settings, "topology") // the caption of a table says whether it is simulated
+	delete(settings, param.Topology.Name) // the caption of a table says whether it is simulated
 	return inWords(settings)
 }
 
@@ -165,7 +110,6 @@ var (
 		"hashicorp": "hashicorp/raft",
 	}
 	eventNames = map[string]string{
-		"none":                "no event",
 		"kill leader":         "leader killed",
 		"kill follower":       "follower killed",
 		"pause leader":        "leader paused",
@@ -190,13 +134,13 @@ func variantLabels(r *report.Report, v *results.Variant) []doc.Property {
 	case r.Run.Design.IsAbout(results.MetricDowntime):
 		return []doc.Property{
 			{Name: "event", Value: describeEvent(v)},
-			{Name: "election timeout", Value: phrase.ElectionTimeout(v)},
+			{Name: "election timeout", Value: formatElectionTimeout(v)},
 		}
 	}
 
 	var labels []doc.Property
 	for _, axis := range compared {
-		labels = append(labels, doc.Property{Name: axis, Value: phrase.SettingValue(axis, v.Params[axis])})
+		labels = append(labels, doc.Property{Name: axis, Value: param.NewField(axis, v.Params[axis]).Cell()})
 	}
 	return labels
 }
@@ -219,7 +163,7 @@ func (row *variantRow) name() string {
 		value, isSetting := row.Variant.Params[l.Name]
 		switch {
 		case isSetting:
-			parts = append(parts, phrase.Setting(l.Name, value))
+			parts = append(parts, param.NewField(l.Name, value).Flag())
 		case i == 0, l.Value == "": // a store or an event needs no heading
 			parts = append(parts, l.Value)
 		default:
@@ -233,31 +177,35 @@ func storeName(target string) string { return cmp.Or(storeNames[target], target)
 
 // describeStore names a variant's store, together with its other compared settings.
 func describeStore(v *results.Variant, compared []string) string {
-	parts := []string{storeName(v.Params["target"])}
-	for _, axis := range compared {
-		if value := v.Params[axis]; axis != "target" && value != "" {
-			parts = append(parts, phrase.Setting(axis, value))
-		}
-	}
-	return strings.Join(parts, ", ")
+	return phrase.Join(", ", storeName(v.Target()), v.Key(compared...).Without(param.Target.Name).Label())
 }
 
 // describeEvent describes the first event of a variant, and the settings that delay the recovery.
 func describeEvent(v *results.Variant) string {
-	first, _, _ := strings.Cut(v.Config["events"], ";")
-	event, timing, _ := strings.Cut(first, " at ")
-	text := cmp.Or(eventNames[event], event)
-	if _, duration, ok := strings.Cut(timing, " for "); ok {
-		text += " for " + spaceUnit(duration)
+	text := "no event"
+	if script := param.Events.Of(v.Config); len(script) > 0 {
+		first := script[0]
+		text = cmp.Or(eventNames[first.WithoutTimes()], first.WithoutTimes())
+		if first.Duration > 0 {
+			text += " for " + humanize.Latency(first.Duration)
+		}
 	}
-	if timeout := v.Config["attempt-timeout"]; timeout != "" && timeout != "0s" {
-		text += ", client timeout " + spaceUnit(timeout)
+	if timeout := param.AttemptTimeout.Of(v.Config); timeout > 0 {
+		text += ", client timeout " + humanize.Latency(timeout)
 	}
-	if v.Config["read"] == "lease" {
+	if v.Has(param.ReadLease) {
 		text += ", lease reads"
 	}
-	if v.Config["failure-detector"] == "timeout" {
+	if v.Has(param.DetectByTimeout) {
 		text += ", detected by timeout"
 	}
 	return text
+}
+
+// formatElectionTimeout returns "" for another store.
+func formatElectionTimeout(v *results.Variant) string {
+	if v.ElectionTimeout() == 0 {
+		return ""
+	}
+	return humanize.Latency(v.ElectionTimeout())
 }

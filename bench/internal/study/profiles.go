@@ -1,6 +1,7 @@
 package study
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"regexp"
@@ -125,12 +126,13 @@ var unsafeInPath = regexp.MustCompile(`[^\w=@+.-]+`)
 
 // profileDir returns the directory for a variant's profiles, such as pprof/v02-batching=none.
 func profileDir(v *analysis.VariantSummary) string {
-	name := v.Name
-	switch {
-	case v.Variant.Baseline && len(strings.Fields(name)) != 1: // a list of settings would make a long path
+	var parts []string
+	for _, f := range v.Key { // without the units and notes of a flag
+		parts = append(parts, strings.TrimPrefix(f.Name+"="+f.Value, "="))
+	}
+	name := cmp.Or(strings.Join(parts, ","), v.Variant.Name)
+	if v.Variant.Baseline && len(v.Key) != 1 { // a list of settings would make a long path
 		name = "baseline"
-	case name == "":
-		name = v.Variant.Label()
 	}
 	name = unsafeInPath.ReplaceAllString(name, ",")
 	return "pprof/" + v.Variant.ID + "-" + name[:min(len(name), maxProfileNameLength)]

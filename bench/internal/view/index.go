@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
@@ -152,15 +153,9 @@ func status(r *report.Report) doc.Block {
 
 // workload summarizes what a run measured: its targets, and the settings that they share.
 func workload(r *report.Report) string {
-	targets := r.ValuesOf("target")
+	targets := r.ValuesOf(param.Target.Name)
 	for i, target := range targets {
-		targets[i] = cmp.Or(target, results.TargetRaftkv)
+		targets[i] = cmp.Or(target, param.TargetRaftkv.Value)
 	}
-	var settings []string
-	for _, s := range report.FixedSettings(r) {
-		if s.Name != "target" {
-			settings = append(settings, phrase.Setting(s.Name, s.Value))
-		}
-	}
-	return phrase.Join(", ", humanize.List(targets), strings.Join(settings, " "))
+	return phrase.Join(", ", humanize.List(targets), report.FixedSettings(r).Without(param.Target.Name).Flags())
 }

@@ -13,7 +13,7 @@ import (
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/driver/builtin"
 	"raftlab/bench/internal/load"
-	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/testsupport/clustertest"
 	"raftlab/internal/clienttest"
 	"raftlab/internal/testutil"
@@ -103,12 +103,12 @@ func TestLoadOnACluster(t *testing.T) {
 	for _, tt := range []struct {
 		calls, read string
 	}{
-		{calls: results.CallsUnary},
-		{calls: results.CallsUnary, read: "lease"},
-		{calls: results.CallsUnary, read: "follower"},
-		{calls: results.CallsUnary, read: "stale"},
-		{calls: results.CallsBatched},
-		{calls: results.CallsBatched, read: "follower"},
+		{calls: param.CallsUnary.Value},
+		{calls: param.CallsUnary.Value, read: "lease"},
+		{calls: param.CallsUnary.Value, read: "follower"},
+		{calls: param.CallsUnary.Value, read: "stale"},
+		{calls: param.CallsBatched.Value},
+		{calls: param.CallsBatched.Value, read: "follower"},
 	} {
 		o := driver.Options{
 			Endpoints: c.Endpoints(), Conns: 2, Calls: tt.calls, Read: tt.read,
@@ -172,7 +172,7 @@ func TestReadRouting(t *testing.T) {
 		return counts
 	}
 	const gets = 30
-	for _, calls := range []string{results.CallsUnary, results.CallsBatched} {
+	for _, calls := range []string{param.CallsUnary.Value, param.CallsBatched.Value} {
 		for read, counters := range map[string][]string{
 			"linearizable": {"reads"}, "follower": {"reads"}, "lease": {"lease_reads", "lease_fallbacks"}, "stale": nil,
 		} {

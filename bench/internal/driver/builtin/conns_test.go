@@ -12,14 +12,14 @@ import (
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/driver/builtin"
-	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/param"
 	"raftlab/internal/clienttest"
 )
 
 // The conns setting increases the number of connections.
 func TestConnections(t *testing.T) {
 	server := clienttest.Start(t, 1).Addresses()[0]
-	for _, calls := range []string{results.CallsUnary, results.CallsBatched} {
+	for _, calls := range []string{param.CallsUnary.Value, param.CallsBatched.Value} {
 		var connCounts [2]int64
 		for i, conns := range []int{0, 3} {
 			address, accepted := startCountingProxy(t, server)
@@ -63,7 +63,7 @@ func TestForwardedPorts(t *testing.T) {
 	for id := range uint64(3) {
 		c.Node(id + 1).Address = "127.0.0.1:1"
 	}
-	for _, calls := range []string{results.CallsUnary, results.CallsBatched} {
+	for _, calls := range []string{param.CallsUnary.Value, param.CallsBatched.Value} {
 		targetClient, err := builtin.Raftkv().NewClient(driver.Options{Endpoints: endpoints, Calls: calls})
 		require.NoError(t, err)
 		s, err := targetClient.Open(t.Context(), 0)

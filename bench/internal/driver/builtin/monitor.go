@@ -12,6 +12,7 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/dial"
 	"raftlab/internal/metric"
@@ -151,7 +152,7 @@ func nodeCounters(st *clusterv1.StatusResponse) map[string]uint64 {
 			if total, ok := chunkingTotals[name]; ok {
 				counters[total] += n
 			}
-			if isEvidence()[name] || results.LimitCountedBy(name) != "" {
+			if isEvidence()[name] || param.LimitCountedBy(name) != "" {
 				counters[name] += n
 			}
 		}

@@ -12,7 +12,7 @@ import (
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/load"
-	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/testsupport/clustertest"
 	"raftlab/kv/node"
 )
@@ -40,7 +40,7 @@ func TestOnlyMeasuredClientsCrossTheEmulatedNetwork(t *testing.T) {
 		require.NoError(t, err)
 		assert.Zero(t, status.GetCounters()["nic_busy_nanos"])
 
-		for _, o.Calls = range []string{results.CallsUnary, results.CallsBatched} {
+		for _, o.Calls = range []string{param.CallsUnary.Value, param.CallsBatched.Value} {
 			check(o, write, 2*delay)
 			check(o, get("a"), 2*delay+transmission)
 		}

@@ -16,7 +16,7 @@ import (
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/driver/builtin"
 	"raftlab/bench/internal/load"
-	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/param"
 	"raftlab/internal/testutil"
 	"raftlab/kv/client"
 	"raftlab/kv/node"
@@ -56,7 +56,7 @@ func TestLoadStaysOnAProxy(t *testing.T) {
 	for name, start := range map[string]func(testing.TB, ...string) *testutil.Proxy{
 		"gRPC": testutil.GRPCProxy, "TCP": testutil.TCPProxy,
 	} {
-		for _, calls := range []string{results.CallsUnary, results.CallsBatched} {
+		for _, calls := range []string{param.CallsUnary.Value, param.CallsBatched.Value} {
 			for _, read := range client.ReadModeNames() {
 				t.Run(fmt.Sprint(name, " ", calls, " ", read), func(t *testing.T) {
 					proxy := start(t, nodes...)
@@ -69,7 +69,7 @@ func TestLoadStaysOnAProxy(t *testing.T) {
 					send, err := targetClient.Open(ctx, 0)
 					require.NoError(t, err)
 					ops := []*load.Op{put(key, "v"), get(key)}
-					if calls == results.CallsBatched { // a run deletes its keys with batched calls
+					if calls == param.CallsBatched.Value { // a run deletes its keys with batched calls
 						ops = append(ops, &load.Op{Kind: load.Delete, Key: []byte(key)})
 					}
 					for _, op := range slices.Repeat(ops, rounds) {
@@ -88,7 +88,7 @@ func TestLoadUsesLeaderOnlyIfItIsAnEndpoint(t *testing.T) {
 	t.Parallel()
 	c := startStableCluster(t)
 	ctx := testutil.Context(t)
-	for _, calls := range []string{results.CallsUnary, results.CallsBatched} {
+	for _, calls := range []string{param.CallsUnary.Value, param.CallsBatched.Value} {
 		open := func(endpoints ...string) (putIsForwarded func() bool) {
 			options := driver.Options{Endpoints: endpoints, External: true, Calls: calls}
 			targetClient, err := builtin.Raftkv().NewClient(options)

@@ -10,7 +10,7 @@ import (
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/driver/builtin"
 	"raftlab/bench/internal/load"
-	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/testsupport/clustertest"
 )
 
@@ -26,7 +26,7 @@ func TestScan(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, writer.Close())
 
-	for _, options.Calls = range []string{results.CallsUnary, results.CallsBatched} {
+	for _, options.Calls = range []string{param.CallsUnary.Value, param.CallsBatched.Value} {
 		send := openSender(t, options)
 		for _, tt := range []struct{ start, end, limit, want int }{
 			{start: 5, end: 2000, limit: 7, want: 7},

@@ -8,6 +8,7 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/param"
 	"raftlab/internal/timer"
 	"raftlab/kv/setting"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
@@ -50,11 +51,11 @@ func (e *StallError) Error() string {
 // fittingAppendSize returns [StallError.AppendSize] for a leader with the given settings. A leader
 // accepts no entry above its own limit, but its log may have some above a lower one.
 func fittingAppendSize(leaderConfig map[string]string, limit uint64) uint64 {
-	ownLimit, err := setting.ParseSize(leaderConfig["max-message-size"])
-	if err != nil || limit < uint64(ownLimit) {
+	ownLimit, isKnown := param.MaxMessageSize.Lookup(leaderConfig)
+	if !isKnown || limit < uint64(ownLimit) {
 		return 0
 	}
-	return uint64(transport.FittingAppendSize(transport.MaxFrameSize(leaderConfig["compression"], int(limit))))
+	return uint64(transport.FittingAppendSize(transport.MaxFrameSize(param.Compression.Of(leaderConfig), int(limit))))
 }
 
 // CancelOnStall calls cancel with a permanent *StallError if replication stalls before ctx is done.

@@ -7,6 +7,7 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
@@ -84,7 +85,7 @@ func pairsTable(pairs []pair, metrics []string) doc.Table {
 	table.Columns = append(table.Columns, doc.TextColumns("variant")...)
 
 	usual := usualParams(pairs)
-	if settings := phrase.Settings(usual, pairs[0].axes()); settings != "" {
+	if settings := param.Select(usual, pairs[0].axes()...).Flags(); settings != "" {
 		table.Title = settings + ", unless noted"
 	}
 	common := commonDifferences(pairs)
@@ -95,7 +96,7 @@ func pairsTable(pairs []pair, metrics []string) doc.Table {
 		}
 		params := p.params()
 		maps.DeleteFunc(params, func(name, value string) bool { return usual[name] == value })
-		name := cmp.Or(phrase.Settings(params, p.axes()), p.name)
+		name := cmp.Or(param.Select(params, p.axes()...).Flags(), p.name)
 		table.AddRow(append(row, phrase.Join("; differs in ", name, describeOthers(p.differences(), common)))...)
 	}
 	return table

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/bench/cluster"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
@@ -114,7 +114,7 @@ func caveats(s Side, index int, pairs []pair) []doc.Block {
 			warn(label + " did not run to its end.")
 		}
 		// At --endpoints, the other programs may be the store.
-		if r.Run.Noisy() && !slices.Contains(r.ValuesOf("topology"), cluster.External) {
+		if r.Run.Noisy() && !slices.Contains(r.ValuesOf(param.Topology.Name), param.TopologyExternal.Value) {
 			background = max(background, r.Run.BackgroundCPU)
 		}
 	}

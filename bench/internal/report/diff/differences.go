@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
@@ -127,7 +128,7 @@ func exclusiveSettings(pairs []pair, index int) []string {
 	for _, p := range pairs {
 		for name, value := range p.variants[index].Variant.Config {
 			if !p.variants[1-index].hasRecorded(name) && value != "" {
-				settings[phrase.Setting(name, value)] = true
+				settings[param.NewField(name, value).Flag()] = true
 			}
 		}
 	}

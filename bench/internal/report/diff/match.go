@@ -8,6 +8,7 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
@@ -21,9 +22,9 @@ type variant struct {
 	report *report.Report
 }
 
-// setting returns the effective value of a setting, or "" if the run has not recorded it.
-func (v variant) setting(name string) string {
-	return cmp.Or(v.Variant.Setting(name), v.Variant.Params[name])
+// field returns a setting with its effective value, which is "" if the run has not recorded it.
+func (v variant) field(name string) param.Field {
+	return param.NewField(name, cmp.Or(v.Variant.Setting(name), v.Variant.Params[name]))
 }
 
 // hasRecorded reports whether the run knew a setting, for whichever nodes.
@@ -89,24 +90,24 @@ func newPair(a, b variant, sameExperiment bool) pair {
 	names := slices.AppendSeq(slices.Collect(maps.Keys(a.Variant.Config)), maps.Keys(b.Variant.Config))
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
-		if !a.hasRecorded(name) || !b.hasRecorded(name) || a.setting(name) == b.setting(name) {
+		if !a.hasRecorded(name) || !b.hasRecorded(name) || a.field(name) == b.field(name) {
 			continue
 		}
 		d := difference{
 			name: name,
-			a:    cmp.Or(phrase.SettingValue(name, a.setting(name)), "not set"),
-			b:    cmp.Or(phrase.SettingValue(name, b.setting(name)), "not set"),
+			a:    cmp.Or(a.field(name).Cell(), "not set"),
+			b:    cmp.Or(b.field(name).Cell(), "not set"),
 		}
 		p.settings = append(p.settings, d)
 
 		// Experiments choose the number of keys to fit into memory.
-		isWorkload := results.IsWorkloadSetting(name) && name != "keys" || name == "events"
+		isWorkload := param.IsWorkload(name) && name != param.Keys.Name || name == param.Events.Name
 		if slices.Contains(axes, name) && !sameName || isWorkload && !sameExperiment {
 			p.obstacles = append(p.obstacles, d)
 		}
 	}
 	if len(axes) > 0 {
-		p.name = phrase.OrBaseline(phrase.Settings(p.params(), axes))
+		p.name = phrase.OrBaseline(param.Select(p.params(), axes...).Flags())
 	}
 	return p
 }

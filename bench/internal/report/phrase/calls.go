@@ -3,7 +3,7 @@ package phrase
 import (
 	"slices"
 
-	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/param"
 )
 
 // CallMode has the words for one value of the calls setting.
@@ -16,12 +16,12 @@ type CallMode struct {
 // CallModes lists the values of the calls setting. What a stock gRPC client achieves comes first.
 var CallModes = []CallMode{
 	{
-		Value:       results.CallsUnary,
+		Value:       param.CallsUnary.Value,
 		Noun:        "unary RPCs",
 		Description: "one unary RPC per operation, as in a typical gRPC service",
 	},
 	{
-		Value: results.CallsBatched,
+		Value: param.CallsBatched.Value,
 		Noun:  "client-side batching",
 		Description: "client-side batching, as in raftlab's Go client; " +
 			"your own service needs a streaming or batch RPC for it",

@@ -6,19 +6,6 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
-func TestSetting(t *testing.T) {
-	assert.Equal(t, "unlimited", SettingValue("link-bandwidth", "0"))
-	assert.Equal(t, "closed loop", SettingValue("rate", "0"))
-	assert.Equal(t, "0", SettingValue("clients", "0"))
-	assert.Equal(t, "value-size=256B", Setting("value-size", "256"))
-	assert.Equal(t, "rate=0 (closed loop)", Setting("rate", "0"))
-}
-
-func TestClients(t *testing.T) {
-	assert.Equal(t, "1 client", Clients("1"))
-	assert.Equal(t, "clients=auto", Clients("auto"))
-}
-
 func TestValueSizes(t *testing.T) {
 	for _, tt := range []struct{ large, ratio, want string }{
 		{large: "1MiB", ratio: "0.02", want: "98% of the values have 256 B, and 2% have 1 MiB"},

@@ -13,7 +13,6 @@ import (
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/report"
-	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/testsupport/runtest"
@@ -78,7 +77,7 @@ func checkConditions(t *testing.T, e *experiment.Experiment, run *results.Run) {
 		for _, axis := range r.VaryingAxes() {
 			isShared := len(variants) > 1 && first.Params[axis] != "" && !results.Varies(variants, axis)
 			if isShared && axis != "topology" {
-				assert.Contains(t, heading, phrase.Setting(axis, first.Params[axis]))
+				assert.Contains(t, heading, first.Field(axis).Flag())
 			}
 		}
 		isMixed := results.SimulationOf(run).IsPartial()

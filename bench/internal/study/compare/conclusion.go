@@ -109,7 +109,7 @@ func concludeTradeOff(r *report.Report, result *judge.Result) string {
 
 // listValues gives the value of each variant that has not been ruled out, and its change.
 func listValues(r *report.Report, result *judge.Result) string {
-	clauses := []string{r.PrimaryValue(result, result.Baseline) + " with " + r.NameOf(result.Baseline)}
+	clauses := []string{r.PrimaryValue(result, result.Baseline) + " with " + r.Variant(result.Baseline).NameInSentence()}
 	choices := slices.DeleteFunc(result.WithoutFailures(), func(c analysis.Comparison) bool {
 		return result.Avoids(c.Variant)
 	})
@@ -136,8 +136,7 @@ func listValues(r *report.Report, result *judge.Result) string {
 }
 
 func concludeLoadSweep(r *report.Report, result *judge.Result) string {
-	axis := r.Run.Design.SweepAxis()
-	load := phrase.Setting(axis, r.Variant(result.Best).Variant.Params[axis])
+	load := r.Run.Variant(result.Best).Field(r.Run.Design.SweepAxis()).Flag()
 	switch m := results.MetricByKey(result.Metric); {
 	case !phrase.IsRate(m):
 		return fmt.Sprintf("No load has a significantly lower %s than %s.", m.Quantity, load)

@@ -6,7 +6,9 @@ import (
 	"strings"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/eventscript"
 	"raftlab/bench/internal/judge"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
@@ -17,19 +19,19 @@ import (
 func downtimeHeadline(r *report.Report, result *judge.Result) string {
 	describe := func(v *analysis.VariantSummary, fallbackName string) string {
 		downtime := r.FormatDowntime(&v.Variant, func(metric string) stats.Estimate { return v.Metrics[metric] })
-		return phrase.Join(" with ", downtime, cmp.Or(phrase.WithElectionTimeout(v.Name, &v.Variant), fallbackName))
+		return phrase.Join(" with ", downtime, cmp.Or(v.Variant.NoteElectionTimeout(v.Key).Flags(), fallbackName))
 	}
 	baseline := r.Variant(result.Baseline)
 	clauses := []string{describe(baseline, "") + formatLeaderless(baseline)}
-	fault := formatFirstEvent(baseline.Variant.Config["events"])
+	fault := formatFirstEvent(&baseline.Variant)
 	subject := "Downtime after " + fault
 	for _, c := range result.Comparisons() {
 		if c.Problem != nil {
 			continue
 		}
 		v := r.Variant(c.Variant)
-		clauses = append(clauses, describe(v, "the baseline"))
-		if formatFirstEvent(v.Variant.Config["events"]) != fault { // the names of the variants have the events
+		clauses = append(clauses, describe(v, analysis.TheBaseline))
+		if formatFirstEvent(&v.Variant) != fault { // the names of the variants have the events
 			subject = "Downtime"
 		}
 	}
@@ -51,32 +53,38 @@ func formatLeaderless(v *analysis.VariantSummary) string {
 	return ", including " + duration + " to elect a new leader"
 }
 
-// formatFirstEvent describes the first event of an events setting: "kill leader at 1s" becomes
-// "the leader was killed".
-func formatFirstEvent(events string) string {
-	event, _, _ := strings.Cut(events, " at ")
-	action, node, _ := strings.Cut(event, " ")
-	predicate, ok := map[string]string{
-		"kill":       "was killed",
-		"pause":      "was paused",
-		"partition":  "was partitioned",
-		"stall-disk": "had its disk stalled",
-	}[action]
-	if !ok {
-		return fmt.Sprintf("the event %q", event)
+// faultPredicates completes a clause about the node that an action applies to.
+var faultPredicates = map[string]string{
+	eventscript.ActionKill:      "was killed",
+	eventscript.ActionPause:     "was paused",
+	eventscript.ActionPartition: "was partitioned",
+	eventscript.ActionStallDisk: "had its disk stalled",
+}
+
+// formatFirstEvent describes the first event of a variant: "kill leader at 1s" becomes "the leader was
+// killed". It returns "" if there is none.
+func formatFirstEvent(v *results.Variant) string {
+	script := param.Events.Of(v.Config)
+	if len(script) == 0 {
+		return ""
 	}
-	if near, far, isPartial := strings.Cut(node, " from "); isPartial {
-		return formatNode(near) + " " + predicate + " from " + formatNode(far)
+	step := script[0]
+	predicate, isFault := faultPredicates[step.Action]
+	switch {
+	case !isFault:
+		return fmt.Sprintf("the event %q", step.WithoutTimes())
+	case step.Peer != "":
+		return formatNode(step.Node) + " " + predicate + " from " + formatNode(step.Peer)
 	}
-	return formatNode(node) + " " + predicate
+	return formatNode(step.Node) + " " + predicate
 }
 
 // formatNode describes the node that an event names.
 func formatNode(node string) string {
 	switch node {
-	case "leader":
+	case eventscript.NodeLeader:
 		return "the leader"
-	case "follower":
+	case eventscript.NodeFollower:
 		return "a follower"
 	}
 	return "node " + node

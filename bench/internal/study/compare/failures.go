@@ -9,6 +9,7 @@ import (
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/judge"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
@@ -21,7 +22,7 @@ func failures(r *report.Report) []string {
 	for _, result := range r.Answer.Results {
 		conditions := ""
 		if len(r.Answer.Results) > 1 {
-			conditions = phrase.Settings(result.Conditions, r.Run.Experiment.Axes)
+			conditions = param.Select(result.Conditions, r.Run.Experiment.Axes...).Flags()
 		}
 
 		for _, id := range result.Variants() {
@@ -80,13 +81,11 @@ func concludeLimits(r *report.Report, result *judge.Result) string {
 // nameAtLimit names a variant that has a limit. A name omits what the variant shares with its baseline,
 // so this adds an append-size that causes a stall, if the result also has other values of it.
 func nameAtLimit(r *report.Report, result *judge.Result, v *analysis.VariantSummary) string {
-	const axis = "append-size"
-	value := v.Variant.Params[axis]
-	cause := phrase.Setting(axis, value)
-	differs := func(id string) bool { return r.Variant(id).Variant.Params[axis] != value }
-	isCause := v.Limit.AppendSize > 0 && value != "" && slices.ContainsFunc(result.Variants(), differs)
-	if isCause && !slices.Contains(strings.Fields(v.Name), cause) {
-		return phrase.Join(" ", v.Name, cause)
+	axis := param.AppendSize.Name
+	differs := func(id string) bool { return r.Run.Variant(id).Params[axis] != v.Variant.Params[axis] }
+	key := v.Key
+	if v.Limit.AppendSize > 0 && !key.Has(axis) && slices.ContainsFunc(result.Variants(), differs) {
+		key = slices.Concat(key, v.Variant.Key(axis))
 	}
-	return cmp.Or(v.Name, "The baseline")
+	return cmp.Or(key.Flags(), "The baseline")
 }

@@ -10,6 +10,7 @@ import (
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/judge"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
@@ -39,7 +40,7 @@ func storesTable(r *report.Report) doc.Table {
 		}
 		for _, id := range ids {
 			v := r.Variant(id)
-			key := v.Variant.Params["target"] + " " + phrase.Settings(v.Variant.Params, compared)
+			key := v.Variant.Target() + " " + v.Variant.Key(compared...).Flags()
 			if rows[key] == nil {
 				rows[key] = append([]string{""}, slices.Repeat([]string{doc.Missing}, len(all))...)
 				t.Rows = append(t.Rows, rows[key])
@@ -64,9 +65,9 @@ func loadColumn(r *report.Report, result *judge.Result) doc.Column {
 	maps.Copy(settings, r.Variant(cmp.Or(result.Baseline, result.Variants()[0])).Variant.Config)
 	maps.Copy(settings, result.Conditions)
 	axes := r.ConditionAxes()
-	column := doc.Column{Heading: phrase.Settings(settings, axes), Numeric: true}
+	column := doc.Column{Heading: param.Select(settings, axes...).Flags(), Numeric: true}
 	for _, axis := range axes {
-		column.Stacked = append(column.Stacked, phrase.Settings(settings, []string{axis}))
+		column.Stacked = append(column.Stacked, param.Select(settings, axis).Flags())
 	}
 	return column
 }
@@ -88,16 +89,16 @@ func formatStoreCell(value string, v *analysis.VariantSummary, c *analysis.Compa
 
 // storesHeadline compares the baseline's store with the fastest variant of each other store.
 func storesHeadline(r *report.Report, result *judge.Result) string {
-	storeOf := func(id string) string { return r.Variant(id).Variant.Params["target"] }
+	storeOf := func(id string) string { return r.Run.Variant(id).Target() }
 	baseline := r.Variant(result.Baseline)
 
 	load := "concurrent clients"
-	if clients := cmp.Or(result.Conditions["clients"], baseline.Variant.Config["clients"]); clients != "" {
-		load = phrase.Clients(clients)
+	if clients := baseline.Variant.Field(param.Clients.Name); clients.Value != "" {
+		load = clients.Label()
 	}
-	isNamed := func(axis string) bool { return axis == "clients" || axis == "op" || axis == "workload" }
-	load = phrase.Join(", ", load, phrase.Settings(result.Conditions, slices.DeleteFunc(r.ConditionAxes(), isNamed)))
-	if baseline.Variant.Config["calls"] != results.CallsBatched {
+	rest := param.Select(result.Conditions, r.ConditionAxes()...).Without(param.Names("clients", "op", "workload")...)
+	load = phrase.Join(", ", load, rest.Flags())
+	if !baseline.Variant.Has(param.CallsBatched) {
 		load += " and no client-side batching"
 	}
 	metric := results.MetricByKey(result.Metric)

@@ -7,6 +7,7 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
@@ -38,14 +39,14 @@ func throughputHeadline(r *report.Report) string {
 		if !slices.Contains(ops, op) {
 			ops = append(ops, op)
 		}
-		key := workload{calls: variant.Params["calls"], op: op}
+		key := workload{calls: param.Calls.Of(variant.Params), op: op}
 		if e := v.Metrics[throughput.Key]; e.Center > peak[key].Center {
 			peak[key] = e
 		}
 
 		p50 := v.Metrics[results.MetricP50].Center
 		hasP50 := p50 > 0 && !analysis.IsFailedLatency(results.MetricP50, p50)
-		if singleClient == "" && variant.Params["clients"] == "1" && hasP50 {
+		if singleClient == "" && param.Clients.Of(variant.Params) == 1 && hasP50 {
 			subject := phrase.Join(" ", "Single-client", op, "latency")
 			singleClient = fmt.Sprintf(" %s: %s (p50).", subject, humanize.Latency(p50))
 		}

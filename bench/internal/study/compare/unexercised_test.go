@@ -60,20 +60,20 @@ func TestNoAdviceOnUnexercisedSettings(t *testing.T) {
 		{name: "whole curve", source: curve, want: "^No advice on chunk-size: "},
 		{
 			name: "top of a curve", source: curve, counters: split,
-			only: "chunk-size=512 chunk-size=16KiB", slow: "chunk-size=512 chunk-size=16KiB",
-			want: `^Keep chunk-size=1MiB; avoid 512 and 16KiB\. .* With this load, chunk-size=1MiB is large enough: ` +
+			only: "chunk-size=512B chunk-size=16KiB", slow: "chunk-size=512B chunk-size=16KiB",
+			want: `^Keep chunk-size=1MiB; avoid 512B and 16KiB\. .* With this load, chunk-size=1MiB is large enough: ` +
 				`no append was split\.\s*$`,
 		},
 		{
 			name: "top of a curve is beaten", source: curve, counters: split,
-			only: "chunk-size=512 chunk-size=16KiB", slow: "chunk-size=512 chunk-size=1MiB chunk-size=4MiB",
-			want: `^Use chunk-size=16KiB; avoid 512 and 1MiB\. .*\)\. No advice on chunk-size=4MiB: `,
+			only: "chunk-size=512B chunk-size=16KiB", slow: "chunk-size=512B chunk-size=1MiB chunk-size=4MiB",
+			want: `^Use chunk-size=16KiB; avoid 512B and 1MiB\. .*\)\. No advice on chunk-size=4MiB: `,
 		},
 		{
 			name: "noise between unreached values", source: strings.Replace(curve, "size: 1MiB}", "size: 512}", 1),
-			counters: split, only: "chunk-size=512 chunk-size=16KiB",
-			slow: "chunk-size=512 chunk-size=16KiB chunk-size=4MiB",
-			want: `^Use chunk-size=1MiB; avoid 512 and 16KiB\. .* chunk-size=1MiB is large enough`,
+			counters: split, only: "chunk-size=512B chunk-size=16KiB",
+			slow: "chunk-size=512B chunk-size=16KiB chunk-size=4MiB",
+			want: `^Use chunk-size=1MiB; avoid 512B and 16KiB\. .* chunk-size=1MiB is large enough`,
 		},
 		{name: "message size", source: messages, want: "^No advice on max-message-size: "},
 		{name: "derived chunk size", source: messages, counters: split, want: exercised},
@@ -185,7 +185,7 @@ func TestNoAdviceOnUnexercisedSettings(t *testing.T) {
 			run.Experiment.Evidence = matrix.Evidence()
 			for i := range run.Trials {
 				trial := &run.Trials[i]
-				name := strings.TrimSuffix(run.Variant(trial.Variant).Name, "/arm=aa")
+				name := strings.TrimSuffix(run.Variant(trial.Variant).Name, results.ControlSuffix)
 				trial.OpsPerS = float64(1000 + i%3)
 				if slices.Contains(strings.Fields(tt.slow), name) {
 					trial.OpsPerS /= 2

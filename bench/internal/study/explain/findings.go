@@ -10,6 +10,7 @@ import (
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/judge"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
@@ -61,14 +62,14 @@ func suggestTrying(r *report.Report, result *judge.Result) string {
 	if result.Remedy == "" || result.Recommends(result.Remedy) {
 		return ""
 	}
-	return fmt.Sprintf("Try %s, which handled the load in these trials.", r.Variant(result.Remedy).Name)
+	return fmt.Sprintf("Try %s, which handled the load in these trials.", r.Variant(result.Remedy).NameInSentence())
 }
 
 // describeBaseline says what the table cannot.
 func describeBaseline(r *report.Report, result *judge.Result) string {
 	var text string
 	if baseline := r.Variant(result.Baseline); baseline.Overloaded {
-		text = "The cluster is overloaded at " + phrase.Setting("rate", baseline.Variant.Setting("rate")) + "."
+		text = "The cluster is overloaded at " + param.Rate.In(baseline.Variant.Config).Flag() + "."
 	}
 	if r.Run.Experiment.Explanation.IsCPUBound {
 		text = phrase.Join(" ", text, "The simulated CPU is a limit.")
@@ -117,7 +118,7 @@ func table(r *report.Report, result *judge.Result) doc.Table {
 	t.AddRow("", "baseline", value(result.Baseline), "", "")
 
 	explanation := r.Run.Experiment.Explanation
-	isMentioned := map[string]bool{results.CoresKey: explanation.IsCPUBound}
+	isMentioned := map[string]bool{param.Cores.Name: explanation.IsCPUBound}
 	for _, kind := range kinds {
 		for _, c := range comparisonsOf(r, result, kind.role) {
 			if c.ClearGain() == nil && c.Verdict != stats.Inconclusive && c.Verdict != stats.Better {
@@ -140,9 +141,8 @@ func table(r *report.Report, result *judge.Result) doc.Table {
 	}
 	var unconfirmed []string
 	for _, params := range explanation.Unconfirmed {
-		keys := slices.Sorted(maps.Keys(params))
-		unconfirmed = append(unconfirmed, phrase.Settings(params, keys))
-		for _, key := range keys {
+		unconfirmed = append(unconfirmed, param.Sorted(params).Flags())
+		for key := range params {
 			isMentioned[setting.NameOf(key)] = true
 		}
 	}

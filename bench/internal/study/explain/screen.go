@@ -8,6 +8,7 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 	"raftlab/bench/internal/study"
@@ -64,12 +65,12 @@ func Screen(ctx context.Context, load *study.Runner, execute Executor) (*study.R
 		if a.wasTried && !slices.Contains(explanation.Tried, a.Name()) {
 			explanation.Tried = append(explanation.Tried, a.Name())
 		}
-		if a.Name() == results.CoresKey {
+		if a.Name() == param.Cores.Name {
 			explanation.IsCPUBound = a.gains() && s.dependsOnMachine()
 		}
 	}
 	// The gain from more cores would only repeat the assumption of the simulation.
-	attempts = slices.DeleteFunc(attempts, func(a attempt) bool { return a.Name() == results.CoresKey })
+	attempts = slices.DeleteFunc(attempts, func(a attempt) bool { return a.Name() == param.Cores.Name })
 
 	// Two limits can hide each other even where better hardware helps, so they get a round of their own.
 	for _, roles := range [][]setting.Role{{setting.RoleTuning}, {setting.RoleTuning, setting.RoleHardware}} {

@@ -141,7 +141,9 @@ func (e *evaluator) evaluateRow(v, baseline *analysis.Samples, metric string) ju
 		Comparison: analysis.Comparison{Variant: v.Variant.ID, Baseline: baseline.Variant.ID, Metric: metric},
 		Status:     judge.GateInconclusive,
 	}
-	row.Load, row.Name = analysis.SplitSettings(e.analyzer.Run.Experiment.Axes, &v.Variant, &baseline.Variant)
+	shared, changed := v.Variant.SplitKey(&baseline.Variant, e.analyzer.Run.Experiment.Axes)
+	row.Load = shared.Flags()
+	row.Name = changed.Flags()
 	percentileFailed := v.PercentileFailed(metric)
 	baselinePercentileFailed := baseline.PercentileFailed(metric)
 	if !percentileFailed || !baselinePercentileFailed {

@@ -8,6 +8,7 @@ import (
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/judge"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
@@ -40,7 +41,7 @@ func describe(r *report.Report, curve *judge.Result) string {
 		switch v := r.Variant(id); {
 		case !v.Worked():
 		case v.Overloaded:
-			overloaded = append(overloaded, v.Name)
+			overloaded = append(overloaded, v.NameInSentence())
 			achieved = max(achieved, v.Metrics[results.MetricThroughput].Center)
 		case len(overloaded) == 0 && v.Variant.Rate() > 0:
 			var figures string
@@ -49,7 +50,7 @@ func describe(r *report.Report, curve *judge.Result) string {
 					figures = phrase.Join(", ", figures, phrase.Metric(metric, e))
 				}
 			}
-			sustained = fmt.Sprintf("At %s: %s.", v.Name, figures)
+			sustained = fmt.Sprintf("At %s: %s.", v.NameInSentence(), figures)
 		}
 	}
 	if len(overloaded) == 0 {
@@ -76,7 +77,7 @@ func table(r *report.Report) doc.Table {
 	}
 	hasIntervals := slices.ContainsFunc(tails, stats.Estimate.HasInterval)
 
-	headings := []string{rateAxis, "achieved ops/s"}
+	headings := []string{param.Rate.Name, "achieved ops/s"}
 	for _, metric := range metrics[1:] {
 		headings = append(headings, results.MetricByKey(metric).Name)
 		if metric == results.MetricP99 && hasIntervals {
@@ -90,10 +91,7 @@ func table(r *report.Report) doc.Table {
 		}
 		for _, id := range curve.Variants() {
 			v := r.Variant(id)
-			row := []string{v.Variant.Setting(rateAxis)}
-			if v.Variant.Rate() == 0 {
-				row[0] = "closed loop"
-			}
+			row := []string{param.Rate.In(v.Variant.Config).Cell()}
 			for _, metric := range metrics {
 				var cell report.Cell
 				if v.Worked() {

@@ -21,8 +21,6 @@ const (
 	window    = 5 * time.Second
 )
 
-const rateAxis = "rate"
-
 // Study measures each variant as a point on a curve.
 type Study struct{ compare.Study }
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/request"
 	"raftlab/bench/internal/results"
 )
@@ -68,15 +68,20 @@ func NewBuilder(seed uint64, info results.ExperimentInfo) *Builder {
 func (b *Builder) AddVariant(role string, opsPerS, p50Ns float64, settings ...string) *results.Variant {
 	v := results.Variant{
 		ID:     fmt.Sprintf("v%02d", len(b.Run.Variants)+1),
-		Name:   strings.Join(settings, "/"),
 		Role:   role,
 		Params: map[string]string{},
 		Config: map[string]string{"value-size": "256", "rate": "0", "max-message-size": "4MiB", "storage": "memory"},
 	}
+	var axes []string
 	for _, setting := range settings {
 		name, value, _ := strings.Cut(setting, "=")
 		v.Params[name] = value
 		v.Config[name] = value
+		axes = append(axes, name)
+	}
+	v.Name = v.NewName(axes)
+	if role == results.RoleAA {
+		v.Name += results.ControlSuffix
 	}
 	b.OpsPerS[v.ID] = opsPerS
 	b.P50Ns[v.ID] = p50Ns
@@ -133,7 +138,7 @@ func (b *Builder) NewTrial(v results.Variant, repetition int) results.Trial {
 		WindowS:    window,
 		Operations: latency.Count,
 		OpsPerS:    opsPerS,
-		BytesPerS:  opsPerS * analysis.LoadValue(v.Config["value-size"]),
+		BytesPerS:  opsPerS * param.ValueSize.In(v.Config).Mean(),
 		Response:   map[string]results.Latency{results.AllOperations: latency},
 		Processes:  map[string]results.Process{},
 	}

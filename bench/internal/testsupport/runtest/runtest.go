@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
 )
 
@@ -137,12 +138,12 @@ func Comparison(byName Throughputs) *results.Run {
 // appends "-old" and "-new" to the variant IDs.
 func TwoBuilds(before, after *results.Run) *results.Run {
 	run := &results.Run{Complete: true, Experiment: before.Experiment}
-	run.Experiment.Axes = append([]string{results.ServerBinKey}, run.Experiment.Axes...)
+	run.Experiment.Axes = append([]string{param.ServerBin.Name}, run.Experiment.Axes...)
 	run.Experiment.Repetitions = 6
 	add := func(build string, from *results.Run) {
 		for _, v := range from.Variants {
 			v.Params = maps.Clone(v.Params)
-			v.Params[results.ServerBinKey] = build
+			v.Params[param.ServerBin.Name] = build
 			v.Baseline = build == "old"
 			v.ID += "-" + build
 			run.Variants = append(run.Variants, v)

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"raftlab/bench/internal/design"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
 )
 
@@ -189,7 +190,7 @@ func Quick() *results.Run {
 	b.AddTrials()
 	return Plan(b.Run, design.Question{
 		IsDescriptive: true,
-		Pairs:         []design.Pair{{Axis: "calls", From: results.CallsUnary, To: results.CallsBatched}},
+		Pairs:         []design.Pair{{Axis: "calls", From: param.CallsUnary.Value, To: param.CallsBatched.Value}},
 	})
 }
 

@@ -1,0 +1,75 @@
+package param
+
+import (
+	"fmt"
+	"slices"
+
+	"raftlab/kv/setting"
+)
+
+// declaration holds the tags of a setting that are needed to interpret a run. This package must not link
+// a node, so "make settings-reference" copies them into declarations_generated.go.
+type declaration struct {
+	name  string
+	role  setting.Role
+	limit []string // see setting.Setting.Limit
+}
+
+// Names returns its arguments, after checking that each is the name of a setting. It is for lists of
+// settings that are only named, and so need no [Setting]. It panics on an unknown name.
+func Names(names ...string) []string {
+	for _, name := range names {
+		if !slices.ContainsFunc(declarations, func(d declaration) bool { return d.name == name }) {
+			panic(fmt.Sprintf("param: no setting has the name %q", name))
+		}
+	}
+	return names
+}
+
+// WithRole returns the names of the settings that have one of the roles, in the order of their
+// declarations. It leaves out a node's identity, and the settings that other stores declare.
+func WithRole(roles ...setting.Role) []string {
+	var names []string
+	for _, d := range declarations {
+		if slices.Contains(roles, d.role) {
+			names = append(names, d.name)
+		}
+	}
+	return names
+}
+
+// Hardware names the settings with [setting.RoleHardware].
+var Hardware = WithRole(setting.RoleHardware)
+
+// workloadSettings includes nodes, which determines the amount of hardware as well as a guarantee.
+var workloadSettings = append(WithRole(setting.RoleLoad, setting.RoleHardware), Nodes.Name)
+
+// IsWorkload reports whether a setting describes the workload or the hardware, as
+// opposed to something that an operator would tune.
+func IsWorkload(name string) bool {
+	return slices.Contains(workloadSettings, setting.NameOf(name))
+}
+
+// ProposalLimits names the settings that shape proposals, which Raft merges again into appends of up to
+// append-size.
+var ProposalLimits = []string{Batching.Name, Linger.Name, BatchCount.Name, BatchSize.Name}
+
+// AppendLimits names the settings that limit an append.
+var AppendLimits = []string{AppendSize.Name, AppendCount.Name}
+
+var limitByCounter = func() map[string]string {
+	limits := map[string]string{
+		"congestion_window_reached": "congestion window", // it has no setting
+		"client_window_reached":     "client window",     // it depends on both grpc-window and memory-limit
+	}
+	for _, d := range declarations {
+		for _, counter := range d.limit {
+			limits[counter] = d.name
+		}
+	}
+	return limits
+}()
+
+// LimitCountedBy returns the name of the limit that one of a trial's counters counts, or "". Most limits
+// are named after their setting.
+func LimitCountedBy(counter string) string { return limitByCounter[counter] }
