@@ -13,7 +13,7 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/experiment"
-	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/rundir"
 	"raftlab/internal/testutil"
 	"raftlab/kv/node"
 )
@@ -82,7 +82,7 @@ exec '` + newBuild + `' "$@"`
 	args := slices.Concat([]string{"run", "--server-bin", oldBuild + "," + newBuild, "--out", dir}, strings.Fields(flags))
 	code, _, stderr := raftbench(t.Context(), args...)
 	require.Zero(t, code, stderr)
-	run, err := results.ReadRun(dir)
+	run, err := rundir.Read(dir)
 	require.NoError(t, err)
 
 	want := firstVariant(t, experiment.PlainLoad, flags+" --codec zero-copy --server-bin "+newBuild).Config

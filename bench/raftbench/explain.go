@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 
 	"raftlab/bench/internal/humanize"
-	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/rundir"
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/explain"
 )
@@ -32,7 +32,7 @@ func (p *preparedRun) screen(ctx context.Context, progress *progressPrinter) err
 		}
 		config := p.config
 		path := filepath.Join(dir, fmt.Sprint(rounds))
-		if config.Dir, err = results.CreateRunDir(path); err != nil {
+		if config.Dir, err = rundir.Create(path); err != nil {
 			return err
 		}
 		err = round.Execute(ctx, config, observer)

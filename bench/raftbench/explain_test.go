@@ -12,9 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/driver"
-	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/testsupport/studytest"
 	"raftlab/internal/testutil"
@@ -83,7 +82,7 @@ func skipUnlessExplainSoak(t *testing.T) {
 }
 
 // explainLoad runs a load with --explain, and returns its run directory, its output and its result.
-func explainLoad(t *testing.T, flags ...string) (dir, stdout string, result *judge.Result) {
+func explainLoad(t *testing.T, flags ...string) (dir, stdout string, result *answer.Result) {
 	t.Helper()
 	dir = newRunPath(t)
 	code, stdout, stderr := raftbench(t.Context(), append([]string{"run", "--explain", "--out", dir}, flags...)...)
@@ -129,7 +128,7 @@ func TestExplainFindsPlantedBottleneck(t *testing.T) {
 
 			// The recommendation may be another one, since a strategy can avoid the limit altogether.
 			want := b.limit + "=" + b.relaxed
-			isFound := slices.ContainsFunc(result.Comparisons(), func(c analysis.Comparison) bool {
+			isFound := slices.ContainsFunc(result.Comparisons(), func(c answer.Comparison) bool {
 				return c.Name == want && c.ClearGain() != nil
 			})
 			require.True(t, isFound, "%s should be a clear gain:\n%s", want, stdout)
@@ -142,7 +141,7 @@ func TestExplainFindsPlantedBottleneck(t *testing.T) {
 
 // checkRecommendation checks that a run and a later report of it recommend the remedy in the same words,
 // and print a valid command that applies it.
-func checkRecommendation(t *testing.T, dir, stdout string, remedy *analysis.VariantSummary) {
+func checkRecommendation(t *testing.T, dir, stdout string, remedy *answer.VariantSummary) {
 	t.Helper()
 	conclusion := regexp.MustCompile(`(Use|Try) ` + regexp.QuoteMeta(remedy.Name) + `, .*?\. `).FindString(unwrap(stdout))
 	require.NotEmpty(t, conclusion, stdout)

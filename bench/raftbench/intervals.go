@@ -6,11 +6,12 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
+	"raftlab/bench/internal/report/page"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study"
 	"raftlab/internal/wrap"
@@ -47,7 +48,7 @@ func (ip *intervalPrinter) Show(p *study.Progress) {
 func (ip *intervalPrinter) printHeading(repetition int) {
 	if !ip.hasConditions {
 		ip.hasConditions = true
-		conditions := doc.Document{Compact: true, Preface: report.LoadConditions(&report.Report{Run: ip.run})}
+		conditions := doc.Document{Compact: true, Preface: page.LoadConditions(&report.Report{Run: ip.run})}
 		ip.Notify(strings.TrimSuffix(conditions.TextFor(wrap.Width(ip.out)), "\n"))
 	}
 	ip.Notify("")
@@ -68,8 +69,8 @@ func formatInterval(iv *load.Interval) string {
 	return fmt.Sprintf(intervalColumns,
 		(iv.Offset + iv.Length).Round(time.Millisecond),
 		humanize.Count(float64(iv.Operations)/iv.Length.Seconds()),
-		milliseconds(iv.P50, analysis.HasSamplesFor(0.5, iv.Operations)),
-		milliseconds(iv.P99, analysis.HasSamplesFor(0.99, iv.Operations)),
+		milliseconds(iv.P50, answer.HasSamplesFor(0.5, iv.Operations)),
+		milliseconds(iv.P99, answer.HasSamplesFor(0.99, iv.Operations)),
 		milliseconds(iv.Max, iv.Operations > 0),
 		strconv.FormatUint(iv.Errors, 10))
 }

@@ -18,6 +18,7 @@ import (
 
 	"raftlab/bench/internal/driver/kube"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/rundir"
 )
 
 const podExperiment = `name: pods
@@ -213,7 +214,7 @@ func (r *podRun) waitForFirstTrial(t *testing.T) {
 // read returns what the run has recorded so far, which may be nothing.
 func (r *podRun) read(t *testing.T) *results.Run {
 	t.Helper()
-	run, err := results.ReadRun(r.dir)
+	run, err := rundir.Read(r.dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return &results.Run{}
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/testutil"
 )
@@ -21,7 +21,7 @@ func simulateMetric(t *testing.T, metric, flags string) float64 {
 	args := strings.Fields("run --topology simulated --cores 0 --seed 1 --format json " + flags)
 	code, stdout, stderr := raftbench(t.Context(), append(args, "--out", filepath.Join(t.TempDir(), "run"))...)
 	require.Zero(t, code, stderr)
-	var summary analysis.Summary
+	var summary answer.Summary
 	require.NoError(t, json.Unmarshal([]byte(stdout), &summary))
 	require.Len(t, summary.Variants, 1)
 	require.Contains(t, summary.Variants[0].Metrics, metric)

@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/analysis"
-	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/answer"
+	"raftlab/bench/internal/report/page"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/testutil"
 )
@@ -33,7 +33,7 @@ measure: {warmup: 100ms, duration: 300ms, repetitions: 1, profile-duration: 0s}
 		if !assert.Equal(try, exitDone, code, stderr) {
 			return
 		}
-		page, err := os.ReadFile(filepath.Join(dir, report.HTMLFile))
+		page, err := os.ReadFile(filepath.Join(dir, page.HTMLFile))
 		require.NoError(t, err)
 		assert.Regexp(try, `\n +none +– .* stalls on appends above 64KiB\n`, stdout)
 		assert.Regexp(try, `\n +raft +– .* rejects values above 63.\d KiB\n`, stdout)
@@ -46,7 +46,7 @@ measure: {warmup: 100ms, duration: 300ms, repetitions: 1, profile-duration: 0s}
 		require.NoError(t, err)
 		var doc struct {
 			Failures []string
-			Variants []analysis.VariantSummary
+			Variants []answer.VariantSummary
 		}
 		require.NoError(t, json.Unmarshal(encoded, &doc))
 		assert.Empty(try, doc.Failures)

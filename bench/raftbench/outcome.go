@@ -7,6 +7,7 @@ import (
 
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/page"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/all"
@@ -19,7 +20,7 @@ func finish(dir string, run *results.Run, verify bool, runErr error) (*report.Re
 	var saveErr error
 	if run.TrialsCompleted > 0 {
 		r = all.NewReport(dir, run)
-		saveErr = r.Save()
+		saveErr = page.Save(r)
 	}
 	err := errors.Join(runErr, saveErr)
 

@@ -12,8 +12,9 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/design"
-	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/page"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/rundir"
 	"raftlab/bench/internal/study/compare"
 	"raftlab/bench/internal/testsupport/clustertest"
 	"raftlab/bench/internal/testsupport/fakestore"
@@ -204,7 +205,7 @@ func TestKeysThatDoNotFitStopTheCommand(t *testing.T) {
 // for a disk that has filled up during the run.
 func TestResultSurvivesFailedWrites(t *testing.T) {
 	hlog := (&results.Trial{Variant: "v01", Repetition: 1, Kind: results.TrialMeasured}).FilePrefix() + ".hlog"
-	for _, file := range []string{results.RunFile, results.ResultsFile, report.HTMLFile, hlog} {
+	for _, file := range []string{rundir.RunFile, rundir.ResultsFile, page.HTMLFile, hlog} {
 		for _, repetitions := range []string{"1", "2"} {
 			t.Run(file+"/"+repetitions, func(t *testing.T) {
 				dir := newRunPath(t)
@@ -217,7 +218,7 @@ func TestResultSurvivesFailedWrites(t *testing.T) {
 				assert.Equal(t, exitFailed, code)
 				assert.Contains(t, stdout, "Throughput")
 				assert.NotContains(t, unwrap(stdout), "write "+dir, "the trial is valid")
-				isCutShort := repetitions == "2" && file != report.HTMLFile
+				isCutShort := repetitions == "2" && file != page.HTMLFile
 				assert.Equal(t, isCutShort, strings.Contains(unwrap(stdout), "of the planned"), stdout)
 				assert.Contains(t, stderr, "write "+filepath.Join(dir, file))
 			})
@@ -228,7 +229,7 @@ func TestResultSurvivesFailedWrites(t *testing.T) {
 // Further experiments would blame their variants for a disk that is full.
 func TestFailedWriteStopsTheCommand(t *testing.T) {
 	registerMapStore(t, func(context.Context, target.Cluster) (*target.Servers, error) {
-		paths, err := filepath.Glob(filepath.Join(runsRoot, "*", results.ResultsFile))
+		paths, err := filepath.Glob(filepath.Join(runsRoot, "*", rundir.ResultsFile))
 		for _, path := range paths {
 			err = errors.Join(err, os.RemoveAll(path), os.Mkdir(path, 0o700))
 		}
@@ -242,5 +243,5 @@ measure: {warmup: 0s, duration: 50ms, repetitions: 1, profile-duration: 0s}
 	code, stdout, stderr := raftbench(t.Context(), "run", file, file)
 	assert.Equal(t, exitFailed, code)
 	assert.Contains(t, stdout, "ops/s")
-	assert.Equal(t, 1, strings.Count(stderr, results.ErrNotSaved.Error()), stderr)
+	assert.Equal(t, 1, strings.Count(stderr, rundir.ErrNotSaved.Error()), stderr)
 }

@@ -18,7 +18,7 @@ import (
 	"raftlab/bench/internal/overview"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
-	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/rundir"
 	"raftlab/internal/cli"
 	"raftlab/internal/wrap"
 )
@@ -87,7 +87,7 @@ func (f *runFlags) runOverview(cmd *cobra.Command) error {
 
 	f.noteUnusedEndpoints(cmd)
 	o := &overview.Overview{Dir: f.newRunPath("overview", newRunID()), Plan: plan, Runs: map[string]*report.Report{}}
-	if err := results.CreateOverviewDir(o.Dir, plan...); err != nil {
+	if err := rundir.CreateOverview(o.Dir, plan...); err != nil {
 		return err
 	}
 	stdout := &continuation{out: cmd.OutOrStdout(), width: wrap.Width(cmd.OutOrStdout())}
@@ -159,7 +159,7 @@ func (c *continuation) print(d doc.Document) error {
 
 // planOverview prepares the parts of an overview, so that mistakes are found before anything runs. The
 // plan also lists the parts that don't suit the user's settings. Settings that suit none are an error.
-func (f *runFlags) planOverview(cmd *cobra.Command) (parts []plannedPart, plan []results.OverviewPart, err error) {
+func (f *runFlags) planOverview(cmd *cobra.Command) (parts []plannedPart, plan []rundir.OverviewPart, err error) {
 	var firstErr error
 	for _, part := range overview.Parts {
 		p, err := f.prepare(cmd, part.Experiment)
@@ -176,7 +176,7 @@ func (f *runFlags) planOverview(cmd *cobra.Command) (parts []plannedPart, plan [
 			skipped = part.Pointless(p.runner.Matrix)
 		}
 
-		plan = append(plan, results.OverviewPart{Dir: part.ID, Skipped: skipped})
+		plan = append(plan, rundir.OverviewPart{Dir: part.ID, Skipped: skipped})
 		if skipped == "" {
 			parts = append(parts, plannedPart{preparedRun: p, id: part.ID, duration: part.RecordedTime})
 		}

@@ -14,8 +14,8 @@ import (
 
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/overview"
-	"raftlab/bench/internal/report"
-	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/report/page"
+	"raftlab/bench/internal/results/rundir"
 	"raftlab/internal/testutil"
 )
 
@@ -41,7 +41,7 @@ func TestInterruptionBetweenExperiments(t *testing.T) {
 	for runDirs, args := range map[string][]string{"*/*": {"overview"}, "*-x-*": {"run", file, file}} {
 		retry(t, func(try *attempt) {
 			t.Chdir(t.TempDir())
-			ctx := canceledByFile{Context: t.Context(), pattern: filepath.Join(runsRoot, runDirs, report.HTMLFile)}
+			ctx := canceledByFile{Context: t.Context(), pattern: filepath.Join(runsRoot, runDirs, page.HTMLFile)}
 			code, _, stderr := raftbench(ctx, args...)
 			assert.Equal(try, exitInterrupted, code, "%s: %s", args[0], stderr)
 		})
@@ -92,7 +92,7 @@ func TestOverviewPrintsEachPartOnceWhenItEnds(t *testing.T) {
 	})
 }
 
-func planOverviewWith(t *testing.T, settings string) ([]plannedPart, []results.OverviewPart, error) {
+func planOverviewWith(t *testing.T, settings string) ([]plannedPart, []rundir.OverviewPart, error) {
 	t.Helper()
 	testutil.SkipIfShort(t) // a plan needs the raftkv binary
 	f := &runFlags{targets: experiment.NewRegistry()}

@@ -16,6 +16,7 @@ import (
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/rundir"
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/testsupport/fakestore"
 	"raftlab/internal/testutil"
@@ -222,7 +223,7 @@ func TestEveryFormatNamesPresets(t *testing.T) {
 			_, stdout, stderr := raftbench(t.Context(), "report", dir, "--format", format)
 			assert.Contains(t, unwrap(strings.ReplaceAll(stdout+stderr, "`", "")), want, format)
 		}
-		benchmarks, err := os.ReadFile(filepath.Join(dir, results.ResultsFile))
+		benchmarks, err := os.ReadFile(filepath.Join(dir, rundir.ResultsFile))
 		require.NoError(t, err)
 		assert.Contains(t, string(benchmarks), want)
 

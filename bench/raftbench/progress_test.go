@@ -15,12 +15,13 @@ import (
 	"raftlab/bench/internal/lab"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/rundir"
 	"raftlab/bench/internal/study"
 )
 
 // The time left covers the experiments that follow, on a terminal and in a log.
 func TestProgressOfOnePart(t *testing.T) {
-	dir, err := results.CreateRunDir(filepath.Join(t.TempDir(), "run"))
+	dir, err := rundir.Create(filepath.Join(t.TempDir(), "run"))
 	require.NoError(t, err)
 	defer dir.Close()
 
@@ -38,7 +39,7 @@ func TestProgressOfOnePart(t *testing.T) {
 }
 
 func TestProgressInLog(t *testing.T) {
-	dir, err := results.CreateRunDir(filepath.Join(t.TempDir(), "run"))
+	dir, err := rundir.Create(filepath.Join(t.TempDir(), "run"))
 	require.NoError(t, err)
 	defer dir.Close()
 
@@ -82,7 +83,7 @@ func TestStatusLineShowsThatItIsCut(t *testing.T) {
 }
 
 func TestStatusLineAppearsBetweenRows(t *testing.T) {
-	dir, err := results.CreateRunDir(filepath.Join(t.TempDir(), "run"))
+	dir, err := rundir.Create(filepath.Join(t.TempDir(), "run"))
 	require.NoError(t, err)
 	defer dir.Close()
 

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/rundir"
 	"raftlab/bench/internal/testsupport/runtest"
 )
 
@@ -43,7 +44,7 @@ func recordRun(t *testing.T, id string, throughputs map[string][]float64) string
 	data, err := json.Marshal(runtest.Planned(run))
 	require.NoError(t, err)
 	dir := t.TempDir()
-	require.NoError(t, os.WriteFile(filepath.Join(dir, results.RunFile), data, 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, rundir.RunFile), data, 0o600))
 	return dir
 }
 
@@ -81,9 +82,9 @@ func TestReportOfSeveralRuns(t *testing.T) {
 func TestReportOfInvalidRun(t *testing.T) {
 	valid := recordRun(t, "aaaa", map[string][]float64{"old": {1000, 1001}})
 	newer := t.TempDir()
-	require.NoError(t, os.WriteFile(filepath.Join(newer, results.RunFile), []byte(`{"schema": 99}`), 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join(newer, rundir.RunFile), []byte(`{"schema": 99}`), 0o600))
 	unreadable := t.TempDir()
-	require.NoError(t, os.Mkdir(filepath.Join(unreadable, results.RunFile), 0o700))
+	require.NoError(t, os.Mkdir(filepath.Join(unreadable, rundir.RunFile), 0o700))
 	t.Chdir(t.TempDir())
 
 	for name, tt := range map[string]struct {
@@ -183,12 +184,12 @@ func TestControlCharactersOfARunAreNotPrinted(t *testing.T) {
 		},
 	} {
 		dir := recordRun(t, "bbbb", map[string][]float64{"old": {1000, 1001}})
-		run, err := results.ReadRun(dir)
+		run, err := rundir.Read(dir)
 		require.NoError(t, err)
 		edit(run)
 		data, err := json.Marshal(run)
 		require.NoError(t, err)
-		require.NoError(t, os.WriteFile(filepath.Join(dir, results.RunFile), data, 0o600))
+		require.NoError(t, os.WriteFile(filepath.Join(dir, rundir.RunFile), data, 0o600))
 
 		commands := [][]string{{"compare", other, dir}}
 		for format := range reportWriters {

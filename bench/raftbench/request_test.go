@@ -14,9 +14,9 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/report/findings"
 	"raftlab/bench/internal/request"
 	"raftlab/bench/internal/resolve"
-	"raftlab/bench/internal/study/explain"
 	"raftlab/bench/internal/testsupport/fakestore"
 	"raftlab/kv/setting"
 )
@@ -121,7 +121,7 @@ func TestTheCommandOfARemedyGivesItsSettings(t *testing.T) {
 		require.Greater(t, len(m.Variants), 10, args)
 		for _, v := range m.Measured()[1:] {
 			if v.Change.Role == setting.RoleTuning {
-				next := parseRequest(t, explain.NextRequest(r, &v.Variant).Words()[2:]...)
+				next := parseRequest(t, findings.NextRequest(r, &v.Variant).Words()[2:]...)
 				assert.Equal(t, v.Config, expandRequest(t, next).Variants[0].Config, next.String())
 			}
 		}

@@ -17,8 +17,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/page"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/rundir"
 	"raftlab/bench/internal/testsupport/clustertest"
 	"raftlab/bench/target"
 	"raftlab/internal/testutil"
@@ -40,7 +41,7 @@ func runExperiment(t *testing.T, try *attempt, source string, flags ...string) (
 
 func readRun(t *testing.T, dir string) *results.Run {
 	t.Helper()
-	run, err := results.ReadRun(dir)
+	run, err := rundir.Read(dir)
 	require.NoError(t, err)
 	return run
 }
@@ -115,8 +116,8 @@ func TestSmoke(t *testing.T) {
 		assert.EqualValues(t, 5, run.Seed)
 		checkTrials(t, try, dir, run)
 
-		assertNonEmptyFile(t, filepath.Join(dir, results.ResultsFile))
-		assertNonEmptyFile(t, filepath.Join(dir, report.HTMLFile))
+		assertNonEmptyFile(t, filepath.Join(dir, rundir.ResultsFile))
+		assertNonEmptyFile(t, filepath.Join(dir, page.HTMLFile))
 		for _, format := range []string{"text", "html"} {
 			code, stdout, stderr := raftbench(t.Context(), "report", dir, "--format", format)
 			assert.Equal(t, exitDone, code, stderr)
@@ -208,7 +209,7 @@ measure: {warmup: 50ms, duration: 400ms, repetitions: 50}
 			cmd.Stderr = &stderr
 			require.NoError(t, cmd.Start())
 			waitForSecondRepetition(t, dir)
-			require.NotNil(t, results.ReadProgress(dir), "the run does not appear to be in progress")
+			require.NotNil(t, rundir.ReadProgress(dir), "the run does not appear to be in progress")
 
 			for range 2 { // as timeout(1) does
 				require.NoError(t, cmd.Process.Signal(signal))
@@ -218,7 +219,7 @@ measure: {warmup: 50ms, duration: 400ms, repetitions: 50}
 			requireNoProcesses(t)
 			// A child shares the lock on the run directory between fork and exec.
 			testutil.Eventually(t, "the run to no longer appear to be in progress", func() bool {
-				return results.ReadProgress(dir) == nil
+				return rundir.ReadProgress(dir) == nil
 			})
 
 			run := readRun(t, dir)
@@ -237,7 +238,7 @@ measure: {warmup: 50ms, duration: 400ms, repetitions: 50}
 func waitForSecondRepetition(t *testing.T, dir string) {
 	t.Helper()
 	for {
-		run, err := results.ReadRun(dir)
+		run, err := rundir.Read(dir)
 		if !errors.Is(err, fs.ErrNotExist) {
 			require.NoError(t, err)
 			if run.TrialsCompleted >= 1 && countProcesses(t) > 4 {
@@ -267,7 +268,7 @@ measure: {warmup: 0s, duration: 50ms, repetitions: 1, profile-duration: 0s}
 	code, _, stderr := raftbench(t.Context(), "run", "--seed", "7", failing, working)
 	assert.Equal(t, exitFailed, code, stderr)
 
-	dirs, err := results.ListRuns(runsRoot)
+	dirs, err := rundir.List(runsRoot)
 	require.NoError(t, err)
 	require.Len(t, dirs, 2)
 	for _, dir := range dirs {
@@ -305,7 +306,7 @@ measure: {warmup: 20ms, duration: 100ms, repetitions: 1}
 	cmd.Stdout = writer
 	cmd.Stderr = writer
 	assert.NoError(t, cmd.Run())
-	assert.FileExists(t, filepath.Join(dir, report.HTMLFile))
+	assert.FileExists(t, filepath.Join(dir, page.HTMLFile))
 }
 
 // An external cluster is measured in place and keeps running afterward.
@@ -370,7 +371,7 @@ func TestExternalClusterWithoutQuorum(t *testing.T) {
 		assert.Equal(t, results.FailedLatencyNs, trial.Response[results.AllOperations].P50Ns)
 		assert.Empty(t, trial.Hlog)
 	}
-	benchfmt, err := os.ReadFile(filepath.Join(dir, results.ResultsFile))
+	benchfmt, err := os.ReadFile(filepath.Join(dir, rundir.ResultsFile))
 	require.NoError(t, err)
 	assert.NotContains(t, string(benchfmt), "\nBenchmark")
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/overview"
-	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/rundir"
 	"raftlab/internal/testutil"
 )
 
@@ -127,10 +127,10 @@ func TestMakeBench(t *testing.T) {
 	sh := newSandbox(t)
 	sh.execute(strings.TrimSpace(measure))
 
-	latest := filepath.Join(sh.dir, runsRoot, results.LatestLink)
+	latest := filepath.Join(sh.dir, runsRoot, rundir.LatestLink)
 	assert.FileExists(t, filepath.Join(latest, "report.html"))
 	for _, part := range overview.Parts {
-		run, err := results.ReadRun(filepath.Join(latest, part.ID))
+		run, err := rundir.Read(filepath.Join(latest, part.ID))
 		require.NoError(t, err)
 		assert.True(t, run.Complete, part.Experiment)
 	}

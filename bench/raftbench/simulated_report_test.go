@@ -16,6 +16,7 @@ import (
 
 	"raftlab/bench/internal/overview"
 	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/page"
 	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/view"
 	"raftlab/internal/testutil"
@@ -125,7 +126,7 @@ func TestEveryOutputSaysThatItIsSimulated(t *testing.T) {
 	r, err := all.Load(filepath.Join(root, "list"))
 	require.NoError(t, err)
 	var progress strings.Builder
-	require.NoError(t, report.ProgressPage(r).WriteHTML(&progress))
+	require.NoError(t, page.InProgress(r).WriteHTML(&progress))
 	outputs["progress"] = progress.String()
 	for format, write := range overviewWriters {
 		var text strings.Builder

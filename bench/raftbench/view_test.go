@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/rundir"
 	"raftlab/internal/testutil"
 )
 
@@ -39,7 +39,7 @@ measure: {warmup: 0s, duration: 300ms, repetitions: 1, profile-duration: 0s}
 	}
 	corrupt := filepath.Join(runsRoot, "corrupt")
 	require.NoError(t, os.Mkdir(corrupt, 0o700))
-	require.NoError(t, os.WriteFile(filepath.Join(corrupt, results.RunFile), []byte("{"), 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join(corrupt, rundir.RunFile), []byte("{"), 0o600))
 }
 
 // The command serves reports until it is interrupted, and then exits with code 0.

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/rundir"
 	"raftlab/internal/printable"
 )
 
@@ -41,7 +42,7 @@ func runCommands(t *testing.T, dir, commands string) *results.Run {
 	require.NoError(t, err, "%s", output)
 	assert.Regexp(t, `Read-back: .* 0 lost`, string(output))
 
-	run, err := results.ReadRun(out)
+	run, err := rundir.Read(out)
 	require.NoError(t, err)
 	assert.Len(t, run.MeasuredVariants(), 2)
 	for _, trial := range run.Trials {

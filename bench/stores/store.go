@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/rundir"
 	"raftlab/bench/target"
 	"raftlab/internal/timer"
 )
@@ -71,7 +71,7 @@ func (s *store) start(ctx context.Context, c target.Cluster) (*target.Servers, e
 	servers.Version = s.version(ctx, bin)
 	if !c.Durable {
 		// Some stores always write files. Keep those in memory too, if there is a tmpfs.
-		if dir, err := results.CreateMemoryDir(); err == nil {
+		if dir, err := rundir.CreateMemoryDir(); err == nil {
 			d.Dir = dir.Path
 			servers.Close = dir.Remove
 		}

@@ -3,50 +3,34 @@ package analysis
 import (
 	"slices"
 
+	"raftlab/bench/internal/answer"
+	"raftlab/bench/internal/answer/stage"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
-
-// Attribution explains the difference between two variants by the stage of a request that
-// contributes the largest part of it.
-type Attribution struct {
-	// Slower is the ID of the slower variant.
-	Slower string `json:"slower"`
-	// Faster is the ID of the faster variant.
-	Faster string `json:"faster"`
-	// Subset says which requests of the stage's path are compared.
-	Subset Subset `json:"subset"`
-	// ExtraLatency is how much longer they take with Slower on average, in nanoseconds. It has
-	// an interval only for AllRequests.
-	ExtraLatency stats.Estimate `json:"extra_latency_ns"`
-	// Stage is the stage with the largest significant increase.
-	Stage Stage `json:"stage"`
-	// Fraction is the part of ExtraLatency that is spent in Stage.
-	Fraction float64 `json:"fraction"`
-}
 
 // Attribute finds the stage in which the slower variant loses the most time: that of its
 // slowest 1% of requests if the metric is p99 or above, and otherwise that of all. It returns nil
 // unless these are significantly slower and that stage accounts for a tenth of it or more. If that
 // holds for both writes and gets, it explains those that lose more.
-func Attribute(metric string, faster, slower *Samples) *Attribution {
+func Attribute(metric string, faster, slower *Samples) *answer.Attribution {
 	if !results.IsThroughput(metric) && !results.IsLatency(metric) { // averages cannot explain a single event
 		return nil
 	}
 	m := results.MetricByKey(metric)
-	subset := AllRequests
+	subset := stage.AllRequests
 	if m.Quantile >= 1-results.SlowestShare {
-		subset = SlowestRequests
+		subset = stage.SlowestRequests
 	}
 
-	var largest *Attribution
+	var largest *answer.Attribution
 	for _, path := range pathsOf(m.Operation()) {
-		extra := increaseOf(faster, slower, subset, confidence, path.stage(total))
+		extra := increaseOf(faster, slower, subset, stats.Confidence, path.Total())
 		if extra.Center <= 0 || largest != nil && extra.Center <= largest.ExtraLatency.Center {
 			continue
 		}
 		if stage, ns := largestIncrease(faster, slower, path.Stages(), subset); ns >= 0.1*extra.Center {
-			largest = &Attribution{
+			largest = &answer.Attribution{
 				Slower:       slower.Variant.ID,
 				Faster:       faster.Variant.ID,
 				Subset:       subset,
@@ -59,31 +43,31 @@ func Attribute(metric string, faster, slower *Samples) *Attribution {
 	return largest
 }
 
-// commitParts are the stages that StageCommit stands for.
-var commitParts = []Stage{StageFlowControl, StageReplication, StageDisk}
+// commitParts are the stages that Commit stands for.
+var commitParts = []stage.Stage{stage.FlowControl, stage.Replication, stage.Disk}
 
 // largestIncrease returns the stage whose mean increases the most from faster to slower, and that
 // increase in nanoseconds. It considers only increases that are significant after a Bonferroni
 // correction, and returns 0 if there are none.
-func largestIncrease(faster, slower *Samples, stages []Stage, subset Subset) (largest Stage, ns float64) {
+func largestIncrease(faster, slower *Samples, stages []stage.Stage, subset stage.Subset) (largest stage.Stage, ns float64) {
 	// The parts of the commit can be compared only if both variants have timed them throughout.
-	commitKey := StageCommit.Key(subset)
+	commitKey := stage.Commit.Key(subset)
 	isUnsplit := faster.Estimate(commitKey).Center > 0 || slower.Estimate(commitKey).Center > 0
-	stages = slices.DeleteFunc(slices.Clone(stages), func(stage Stage) bool {
+	stages = slices.DeleteFunc(slices.Clone(stages), func(s stage.Stage) bool {
 		if isUnsplit {
-			return slices.Contains(commitParts, stage)
+			return slices.Contains(commitParts, s)
 		}
-		return stage == StageCommit
+		return s == stage.Commit
 	})
 
-	level := 1 - (1-confidence)/float64(len(stages))
-	for _, stage := range stages {
-		parts := []Stage{stage}
-		if stage == StageCommit {
+	level := 1 - (1-stats.Confidence)/float64(len(stages))
+	for _, s := range stages {
+		parts := []stage.Stage{s}
+		if s == stage.Commit {
 			parts = append(parts, commitParts...)
 		}
 		if increase := increaseOf(faster, slower, subset, level, parts...); increase.Center > ns {
-			largest = stage
+			largest = s
 			ns = increase.Center
 		}
 	}
@@ -92,21 +76,21 @@ func largestIncrease(faster, slower *Samples, stages []Stage, subset Subset) (la
 
 // increaseOf returns the difference between the times that two variants report for some stages together.
 // It is zero unless the slower one's trials take significantly longer there.
-func increaseOf(faster, slower *Samples, subset Subset, level float64, stages ...Stage) stats.Estimate {
+func increaseOf(faster, slower *Samples, subset stage.Subset, level float64, stages ...stage.Stage) stats.Estimate {
 	from, fromTrials := faster.timeIn(stages, subset)
 	to, toTrials := slower.timeIn(stages, subset)
 	paired := stats.PairedDifference(toTrials, fromTrials, level)
 	switch {
 	case from.N == 0 || to.N == 0 || !paired.HasInterval() || paired.Lo <= 0:
 		return stats.Estimate{}
-	case subset == SlowestRequests: // the interval is about the slowest requests of each trial, not of all
+	case subset == stage.SlowestRequests: // the interval is about the slowest requests of each trial, not of all
 		return stats.Estimate{Center: to.Center - from.Center, N: paired.N}
 	}
 	return paired.WithCenter(to.Center - from.Center)
 }
 
 // timeIn returns the time in some stages together, over all repetitions and in each.
-func (s *Samples) timeIn(stages []Stage, subset Subset) (sum stats.Estimate, sums []float64) {
+func (s *Samples) timeIn(stages []stage.Stage, subset stage.Subset) (sum stats.Estimate, sums []float64) {
 	first := s.Estimate(stages[0].Key(subset))
 	sum = stats.Estimate{Center: first.Center, N: first.N}
 	sums = slices.Clone(s.values[stages[0].Key(subset)])

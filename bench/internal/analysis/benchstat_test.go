@@ -16,6 +16,7 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/rundir"
 	"raftlab/bench/internal/stats"
 	"raftlab/bench/internal/testsupport/runtest"
 	"raftlab/internal/testutil"
@@ -32,11 +33,11 @@ func runBenchstat(t *testing.T, runs []*results.Run) [][]string {
 
 	args := []string{"-format", "csv"}
 	for _, run := range runs {
-		dir, err := results.CreateRunDir(filepath.Join(t.TempDir(), "run"))
+		dir, err := rundir.Create(filepath.Join(t.TempDir(), "run"))
 		require.NoError(t, err)
 		require.NoError(t, dir.WriteRun(run))
 		dir.Close()
-		args = append(args, filepath.Join(dir.Path, results.ResultsFile))
+		args = append(args, filepath.Join(dir.Path, rundir.ResultsFile))
 	}
 	out, err = exec.CommandContext(t.Context(), benchstat, args...).Output()
 	require.NoError(t, err)

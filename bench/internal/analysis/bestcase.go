@@ -4,8 +4,10 @@ import (
 	"math"
 	"slices"
 
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/warning"
 	"raftlab/bench/internal/stats"
 )
 
@@ -19,15 +21,15 @@ import (
 // range, which bounds the throughput and the latency of all operations together. The other warnings
 // have a direction but no size, so they either leave no bound, or cannot excuse the variant at all.
 func BestCaseRatios(metric string, v, baseline *Samples) []float64 {
-	is := func(w *results.Warning, kind results.WarningKind) bool { return w != nil && w.Kind == kind }
-	variantMayBeBetter := is(checkWarm(v, baseline), results.WarnSpeedup)
-	baselineMayBeWorse := is(checkWarm(baseline, v), results.WarnSlowdown) || baseline.IsCensored(metric) ||
+	is := func(w *warning.Warning, kind warning.Kind) bool { return w != nil && w.Kind == kind }
+	variantMayBeBetter := is(checkWarm(v, baseline), warning.Speedup)
+	baselineMayBeWorse := is(checkWarm(baseline, v), warning.Slowdown) || baseline.IsCensored(metric) ||
 		baseline.latentStall != nil || checkRecurring(baseline, baseline.followerWarnings) != nil
 	if variantMayBeBetter || baselineMayBeWorse {
 		return nil
 	}
 	exponent := 1.0
-	if Direction(metric) != stats.HigherIsBetter {
+	if results.Direction(metric) != stats.HigherIsBetter {
 		exponent = -1
 	}
 
@@ -57,10 +59,10 @@ func BestCaseRatios(metric string, v, baseline *Samples) []float64 {
 	return ratios[metric]
 }
 
-// boundLoss returns the [Comparison.BestCase] of a comparison that [CheckComparable] rejects, or
+// boundLoss returns the [answer.Comparison.BestCase] of a comparison that [CheckComparable] rejects, or
 // nil. There is none under a mixed load, in which one operation type may gain, or if a side has not
 // reached the steady state that advice is about.
-func (a *Analyzer) boundLoss(c Comparison, level float64) *Comparison {
+func (a *Analyzer) boundLoss(c answer.Comparison, level float64) *answer.Comparison {
 	v := a.samples[c.Variant]
 	baseline := a.samples[c.Baseline]
 	if a.OperationMetrics(&v.Variant) != nil || checkWarm(v, baseline) != nil || checkWarm(baseline, v) != nil {
@@ -71,7 +73,7 @@ func (a *Analyzer) boundLoss(c Comparison, level float64) *Comparison {
 		bound := c
 		bound.Warning = nil
 		bound.Ratio = stats.PairedRatio(ratios, slices.Repeat([]float64{1}, len(ratios)), level)
-		bound.Verdict = bound.Ratio.Verdict(Direction(c.Metric))
+		bound.Verdict = bound.Ratio.Verdict(results.Direction(c.Metric))
 		if bound.ClearLoss() == nil {
 			continue
 		}
@@ -89,7 +91,7 @@ func (a *Analyzer) boundLoss(c Comparison, level float64) *Comparison {
 // trials.
 func (s *Samples) throughputRange(t *results.Trial) (lowest, highest float64) {
 	lowest, highest = t.OpsPerS, t.OpsPerS
-	if t.Warnings.Has(results.WarnShortWindow) {
+	if t.Warnings.Has(warning.ShortWindow) {
 		// Where the edges of the window fall changes the count by up to one operation per client.
 		clients := float64(param.Clients.Of(s.Variant.Config))
 		lowest = min(lowest, (float64(t.Operations)-clients)/t.WindowS)

@@ -3,6 +3,7 @@ package analysis
 import (
 	"slices"
 
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
@@ -26,8 +27,8 @@ func (s *Samples) record(metric string, rule results.Rule, t *results.Trial) {
 	s.series[metric].samples[t.Repetition-1] = sample
 	s.values.set(metric, t.Repetition, sample.Value)
 	if rule.Kind == results.KindMergedHistogram {
-		counted := s.sampleCounts[metric].samples + uint64(sample.Weight)
-		s.sampleCounts[metric] = sampleCount{quantile: rule.Quantile, samples: counted}
+		counted := s.SampleCounts[metric].Samples + uint64(sample.Weight)
+		s.SampleCounts[metric] = answer.SampleCount{Quantile: rule.Quantile, Samples: counted}
 	}
 }
 

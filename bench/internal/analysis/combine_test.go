@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/testsupport/runtest"
@@ -23,7 +24,7 @@ type requests struct {
 }
 
 // duringSnapshots returns the summary of trials whose requests were all due during a snapshot.
-func duringSnapshots(trials ...requests) (*analysis.Samples, *analysis.VariantSummary) {
+func duringSnapshots(trials ...requests) (*analysis.Samples, *answer.VariantSummary) {
 	run := runtest.OneLoad(slices.Repeat([]float64{1000}, len(trials)))
 	for i, t := range runtest.TrialsOf(run, "") {
 		h := load.NewHistogram()
@@ -114,7 +115,7 @@ func TestQuotientsAreSumsOverSums(t *testing.T) {
 
 	metrics := runtest.Summarize(run).Variants[0].Metrics
 	throughput := metrics[results.MetricThroughput].Center
-	batches := analysis.LeaderHistogram("commands_per_proposal")
+	batches := answer.LeaderHistogram("commands_per_proposal")
 	for metric, want := range map[string]float64{
 		results.MetricFsyncs:  220.0 / 1100,
 		"get-mean-latency-ns": (450*1e6 + 100*10e6) / 550,

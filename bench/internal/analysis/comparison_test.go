@@ -13,6 +13,8 @@ import (
 	"pgregory.net/rapid"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/answer"
+	"raftlab/bench/internal/answer/stage"
 	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
@@ -104,7 +106,7 @@ func TestFiguresAgree(t *testing.T) {
 		s := runtest.Summarize(run)
 		comparisons := slices.Clone(s.Controls)
 		for _, v := range s.Variants {
-			if slowest := v.Breakdown(analysis.WritePath.Stages(), analysis.SlowestRequests); slowest != nil {
+			if slowest := v.Breakdown(stage.WritePath.Stages(), stage.SlowestRequests); slowest != nil {
 				require.GreaterOrEqual(t, math.Round(slowest.TotalNs), v.Metrics[results.MetricP99].Center)
 			}
 		}
@@ -145,11 +147,11 @@ func TestStallInOneTrial(t *testing.T) {
 		result := runtest.FirstResult(run)
 		v := s.Variant("v02")
 		assert.InEpsilon(t, 4, result.Row("v02").Comparison.Ratio.Center, results.MaxBucketWidth)
-		assert.Equal(t, judge.Inconclusive, result.Kind)
-		slowest := v.Breakdown(analysis.WritePath.Stages(), analysis.SlowestRequests)
+		assert.Equal(t, answer.Inconclusive, result.Kind)
+		slowest := v.Breakdown(stage.WritePath.Stages(), stage.SlowestRequests)
 		require.NotNil(t, slowest)
 		assert.InEpsilon(t, 80e6, slowest.TotalNs, results.MaxBucketWidth)
-		assert.InEpsilon(t, 70e6, slowest.Of(analysis.StageDisk), results.MaxBucketWidth)
+		assert.InEpsilon(t, 70e6, slowest.Of(stage.Disk), results.MaxBucketWidth)
 	}
 }
 
@@ -240,13 +242,13 @@ func TestCoverageOfChanges(t *testing.T) {
 // The mean over many loads is more precise than each of them.
 func TestGeomeanOverLoads(t *testing.T) {
 	a := analysis.New(runtest.Planned(runtest.SixLoads(nil)))
-	var loads []analysis.Comparison
+	var loads []answer.Comparison
 	for _, r := range judge.Decide(a).Results {
 		loads = append(loads, r.Comparisons()...)
 	}
 	require.Len(t, loads, 6)
 	mean, _ := a.Geomean(loads, stats.Confidence)
-	assert.Equal(t, analysis.Geomean, mean.Load)
+	assert.Equal(t, answer.Geomean, mean.Load)
 	assert.Equal(t, stats.Better, mean.Verdict)
 	assert.InDeltaSlice(t, []float64{1.149, 1.149}, []float64{mean.Ratio.Lo, mean.Ratio.Hi}, 0.003)
 	assert.Greater(t, loads[0].Ratio.Hi-loads[0].Ratio.Lo, 0.1)
@@ -267,7 +269,7 @@ func TestOrderOfComparisons(t *testing.T) {
 	result := runtest.FirstResult(runtest.FailVariant(run, "v07", "too large"))
 
 	var order []string
-	for _, c := range slices.SortedStableFunc(slices.Values(result.Comparisons()), analysis.OrderComparisons) {
+	for _, c := range slices.SortedStableFunc(slices.Values(result.Comparisons()), answer.OrderComparisons) {
 		order = append(order, c.Name+" "+string(c.Verdict))
 	}
 	assert.Equal(t, []string{"x=g ", "x=f worse", "x=e worse", "x=d better", "x=c equivalent", "x=b inconclusive"}, order)
@@ -276,7 +278,7 @@ func TestOrderOfComparisons(t *testing.T) {
 // The possible gain is the upper bound for throughput, and the lower bound for latency.
 func TestMaxPossibleGain(t *testing.T) {
 	for metric, want := range map[string]float64{"ops/s": 0.25, "p99-latency-ns": 0.1} {
-		c := analysis.Comparison{Metric: metric, Ratio: stats.Estimate{Lo: 0.9, Hi: 1.25, Confidence: stats.Confidence}}
+		c := answer.Comparison{Metric: metric, Ratio: stats.Estimate{Lo: 0.9, Hi: 1.25, Confidence: stats.Confidence}}
 		assert.InDelta(t, want, c.MaxPossibleGain(), 1e-9, metric)
 	}
 }

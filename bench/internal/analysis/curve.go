@@ -5,73 +5,22 @@ import (
 	"maps"
 	"slices"
 
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 	"raftlab/kv/setting"
 )
 
-const (
-	// minCurvePoints is the number of values that an experiment must give a setting for a curve.
-	minCurvePoints = 3
-	// minLargeValue is the mean size of a value, in bytes, from which a curve shows throughput and
-	// CPU time per MB and not per operation.
-	minLargeValue = 32 << 10
-)
-
-// Curve shows how the metrics depend on one ordered setting, such as a size, a count, a duration or
-// a rate, while all other settings stay the same.
-type Curve struct {
-	// Setting is the name of the setting.
-	Setting string `json:"setting"`
-	// Conditions are the values of the experiment's other axes.
-	Conditions map[string]string `json:"conditions"`
-	// Simulated reports that the variants ran in virtual time.
-	Simulated bool `json:"simulated,omitempty"`
-	// Metrics are the keys of the metrics that the points have. The primary metric comes first.
-	Metrics []string `json:"metrics"`
-	// Points are in ascending order of the setting.
-	Points []CurvePoint `json:"points"`
-	// IsTuned reports that users choose the setting, as opposed to a condition such as the load.
-	IsTuned bool `json:"-"`
-}
-
-// CurvePoint is one variant on a [Curve].
-type CurvePoint struct {
-	// Variant is the ID of the variant.
-	Variant string `json:"variant"`
-	// Value is the value of the setting, such as "64KiB".
-	Value string `json:"value"`
-	// X is Value as a number, with sizes in bytes and durations in seconds.
-	X float64 `json:"x"`
-	// Metrics holds the estimates by key. Their centers are those of [VariantSummary.Metrics], and
-	// most of their intervals come from [stats.Band]. It is empty for a variant that did not work.
-	Metrics map[string]stats.Estimate `json:"metrics"`
-}
-
-// Point returns the point of the variant with the given ID, or nil if it is not on the curve.
-func (c *Curve) Point(id string) *CurvePoint {
-	i := slices.IndexFunc(c.Points, func(p CurvePoint) bool { return p.Variant == id })
-	if i < 0 {
-		return nil
-	}
-	return &c.Points[i]
-}
-
-// Field returns the curve's setting with its value at a point.
-func (c *Curve) Field(p *CurvePoint) param.Field { return param.NewField(c.Setting, p.Value) }
-
-// Covers reports whether all variants with the given IDs lie on the curve.
-func (c *Curve) Covers(ids []string) bool {
-	return !slices.ContainsFunc(ids, func(id string) bool { return c.Point(id) == nil })
-}
+// minCurvePoints is the number of values that an experiment must give a setting for a curve.
+const minCurvePoints = 3
 
 // Curves returns a curve for each ordered setting and each combination of the other axes under
 // which the experiment gives that setting enough values.
-func (a *Analyzer) Curves() []Curve {
-	var curves []Curve
+func (a *Analyzer) Curves() []answer.Curve {
+	var curves []answer.Curve
 	for _, axis := range a.Run.Experiment.Axes {
-		var lines [][]CurvePoint
+		var lines [][]answer.CurvePoint
 		remaining := a.Run.MeasuredVariants()
 		for len(remaining) > 0 {
 			first := remaining[0]
@@ -91,10 +40,10 @@ func (a *Analyzer) Curves() []Curve {
 	return curves
 }
 
-func (a *Analyzer) hasLargeValues(p CurvePoint) bool {
+func (a *Analyzer) hasLargeValues(p answer.CurvePoint) bool {
 	v := a.samples[p.Variant]
 	return v.Worked() &&
-		v.Estimate(results.MetricBytesPerSecond).Center >= minLargeValue*v.Estimate(results.MetricThroughput).Center
+		v.Estimate(results.MetricBytesPerSecond).Center >= results.MinLargeValue*v.Estimate(results.MetricThroughput).Center
 }
 
 // differOnlyIn reports whether two variants agree on all axes but one.
@@ -105,34 +54,34 @@ func (a *Analyzer) differOnlyIn(axis string, v, w *results.Variant) bool {
 }
 
 // sortedPoints sorts variants by their value of an axis. It returns nil if the setting has no order.
-func sortedPoints(axis string, variants []*results.Variant) []CurvePoint {
-	var points []CurvePoint
+func sortedPoints(axis string, variants []*results.Variant) []answer.CurvePoint {
+	var points []answer.CurvePoint
 	for _, v := range variants {
 		f := v.Field(axis)
 		if x, ok := f.Number(); ok {
-			points = append(points, CurvePoint{Variant: v.ID, Value: f.Value, X: x, Metrics: map[string]stats.Estimate{}})
+			points = append(points, answer.CurvePoint{Variant: v.ID, Value: f.Value, X: x, Metrics: map[string]stats.Estimate{}})
 		}
 	}
-	slices.SortStableFunc(points, func(a, b CurvePoint) int { return cmp.Compare(a.X, b.X) })
+	slices.SortStableFunc(points, func(a, b answer.CurvePoint) int { return cmp.Compare(a.X, b.X) })
 	return points
 }
 
 // startsWithSpecialZero reports whether the first of some sorted points is a size, count or rate of
 // 0, which stands for "unlimited" or "automatic". Only a fraction can be 0.
-func startsWithSpecialZero(points []CurvePoint) bool {
+func startsWithSpecialZero(points []answer.CurvePoint) bool {
 	return len(points) > 0 && points[0].Value == "0" && points[len(points)-1].X > 1
 }
 
 // orderedPoints returns the points of a curve over an axis. It returns nil if the setting has no
 // order, or if the experiment gives it too few values.
-func orderedPoints(axis string, variants []*results.Variant) []CurvePoint {
+func orderedPoints(axis string, variants []*results.Variant) []answer.CurvePoint {
 	points := sortedPoints(axis, variants)
 	if startsWithSpecialZero(points) {
 		points = points[1:]
 	}
 	chosen := map[string]bool{}
 	for _, v := range variants {
-		isPoint := slices.ContainsFunc(points, func(p CurvePoint) bool { return p.Variant == v.ID })
+		isPoint := slices.ContainsFunc(points, func(p answer.CurvePoint) bool { return p.Variant == v.ID })
 		if value := v.Params[axis]; isPoint && value != "" {
 			chosen[value] = true
 		}
@@ -144,8 +93,8 @@ func orderedPoints(axis string, variants []*results.Variant) []CurvePoint {
 }
 
 // newCurve estimates the metrics of the points.
-func (a *Analyzer) newCurve(axis string, points []CurvePoint, perMB bool) Curve {
-	c := Curve{Setting: axis, Conditions: map[string]string{}, Points: points}
+func (a *Analyzer) newCurve(axis string, points []answer.CurvePoint, perMB bool) answer.Curve {
+	c := answer.Curve{Setting: axis, Conditions: map[string]string{}, Points: points}
 	var working []*Samples
 	for _, p := range points {
 		v := a.samples[p.Variant]
@@ -167,7 +116,7 @@ func (a *Analyzer) newCurve(axis string, points []CurvePoint, perMB bool) Curve 
 		c.Metrics = slices.Insert(c.Metrics, 1, results.MetricEntriesPerAppend)
 	}
 	for _, metric := range c.Metrics {
-		c.setMetric(metric, working)
+		setMetric(&c, metric, working)
 	}
 	return c
 }
@@ -193,7 +142,7 @@ func curveMetrics(primary string, perMB bool) []string {
 }
 
 // setMetric sets one metric of the points of the given variants.
-func (c *Curve) setMetric(metric string, variants []*Samples) {
+func setMetric(c *answer.Curve, metric string, variants []*Samples) {
 	var banded []*Samples
 	var values [][]float64
 	for _, v := range variants {
@@ -209,7 +158,7 @@ func (c *Curve) setMetric(metric string, variants []*Samples) {
 			values = append(values, v.values[metric])
 		}
 	}
-	for i, e := range stats.Band(values, confidence) {
+	for i, e := range stats.Band(values, stats.Confidence) {
 		if e.Hi <= e.Lo { // without any noise there is no band, and rounding errors must not make one
 			continue
 		}

@@ -6,19 +6,19 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/testsupport/runtest"
 )
 
-func onlyCurve(t *testing.T, run *results.Run) analysis.Curve {
+func onlyCurve(t *testing.T, run *results.Run) answer.Curve {
 	t.Helper()
 	curves := runtest.Summarize(run).Curves
 	require.Len(t, curves, 1)
 	return curves[0]
 }
 
-func valuesOf(c analysis.Curve) []string {
+func valuesOf(c answer.Curve) []string {
 	var values []string
 	for _, p := range c.Points {
 		values = append(values, p.Value)
@@ -90,7 +90,7 @@ func TestCurveOfSmallRequestsShowsTheCostToLargeOnes(t *testing.T) {
 
 // A variant that leaves the setting at its default is a point, but not one of the three that a curve takes.
 func TestCurveThroughTheDefault(t *testing.T) {
-	curvesOf := func(names ...string) []analysis.Curve {
+	curvesOf := func(names ...string) []answer.Curve {
 		byID := runtest.Throughputs{"v00": runtest.Quiet}
 		variants := []results.Variant{runtest.Baseline("v00", "")}
 		for _, name := range names {

@@ -26,24 +26,19 @@ func (s *Samples) Estimate(metric string) stats.Estimate {
 		return s.slowestStages[metric]
 	}
 
-	e := s.statistic(metric).Summary(confidence)
+	e := s.statistic(metric).Summary(stats.Confidence)
 	if e.HasInterval() && results.IsLatency(metric) && s.Variant.Rate() > 0 {
-		e = s.statistic(metric).Interval(confidence) // TooShort needs more than a range
+		e = s.statistic(metric).Interval(stats.Confidence) // TooShort needs more than a range
 	}
 	whole := cmp.Or(s.ruleOf(metric).ShareOf, metric)
 	if value, ok := s.anchored[whole]; ok && e.Center > 0 {
 		e = e.WithCenter(value * (e.Center / s.statistic(whole).Value))
 	}
-	if s.IsCensored(metric) && !IsFailedLatency(metric, e.Center) {
+	if s.IsCensored(metric) && !results.IsFailedLatency(metric, e.Center) {
 		return stats.Estimate{Center: e.Center, N: e.N, Censored: true}
 	}
 	e.Optimistic = slices.Contains(s.optimisticRates, metric)
 	return e
-}
-
-// IsExact reports whether an estimate of a metric is a positive value, and neither a bound nor a failure.
-func IsExact(metric string, e stats.Estimate) bool {
-	return e.Center > 0 && !e.Censored && !IsFailedLatency(metric, e.Center)
 }
 
 // ratios divides the variants' values of a metric by the baseline's. The intervals hold simultaneously
@@ -99,7 +94,7 @@ func (a *Analyzer) anchorThroughputs(g *results.Group) {
 	}
 	anchor := func(variants ...*Samples) {
 		for _, metric := range []string{results.MetricThroughput, results.MetricBytesPerSecond} {
-			for i, ratio := range a.estimateRatios(metric, confidence, baseline, variants) {
+			for i, ratio := range a.estimateRatios(metric, stats.Confidence, baseline, variants) {
 				if ratio.N > 0 {
 					variants[i].anchored[metric] = baseline.Estimate(metric).Center * ratio.Center
 				}

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
@@ -13,23 +14,6 @@ import (
 // reason to recommend either. This file tells such comparisons from the counters that each setting
 // declares as its evidence. Package experiment rejects the settings whose lack of effect is certain
 // before a run.
-
-// Unexercised describes variants that the load cannot tell apart.
-type Unexercised struct {
-	// Variants are the IDs of the variant that was judged, and of those that are like it. With
-	// IsLargeEnough, they are in ascending order of the setting instead.
-	Variants []string `json:"variants"`
-	// Setting is the name of the setting in which they differ.
-	Setting string `json:"setting"`
-	// Lacks is the counter that the load would have to raise; see [results.EvidenceOf]. It is empty with
-	// IsTooSmall.
-	Lacks string `json:"lacks,omitempty"`
-	// IsLargeEnough reports that these are the largest values of a limit, and that a smaller one
-	// had an effect.
-	IsLargeEnough bool `json:"large_enough,omitempty"`
-	// IsTooSmall reports that every write exceeds these values of a [results.ByteLimit].
-	IsTooSmall bool `json:"too_small,omitempty"`
-}
 
 // isRuledOut reports whether a trial has a counter, and the counter shows no effect. A node of an older
 // build lacks some counters, and a trial in which a node has exited lacks all.
@@ -65,7 +49,7 @@ func (a *Analyzer) isTooSmall(axis string, v *results.Variant) bool {
 
 // Unexercised returns what the load lacks to tell two variants apart, or nil if any of the settings
 // that differ may have had an effect.
-func (a *Analyzer) Unexercised(id, twinID string) *Unexercised {
+func (a *Analyzer) Unexercised(id, twinID string) *answer.Unexercised {
 	v := &a.samples[id].Variant
 	twin := &a.samples[twinID].Variant
 	if !a.samples[id].Worked() || !a.samples[twinID].Worked() || twin.Target() != param.TargetRaftkv.Value {
@@ -73,20 +57,20 @@ func (a *Analyzer) Unexercised(id, twinID string) *Unexercised {
 	}
 
 	evidence := a.Run.Experiment.Evidence
-	var found *Unexercised
+	var found *answer.Unexercised
 	for _, axis := range a.Run.Experiment.Axes {
 		if !v.DiffersIn(axis, twin) {
 			continue
 		}
 		if a.isTooSmall(axis, v) && a.isTooSmall(axis, twin) {
-			found = &Unexercised{Variants: []string{id, twinID}, Setting: axis, IsTooSmall: true}
+			found = &answer.Unexercised{Variants: []string{id, twinID}, Setting: axis, IsTooSmall: true}
 			continue
 		}
 		counters := evidence[axis]
 		if len(counters) == 0 || a.mayHaveCounted(counters, v, twin) {
 			return nil
 		}
-		found = &Unexercised{Variants: []string{id, twinID}, Setting: axis, Lacks: counters[0]}
+		found = &answer.Unexercised{Variants: []string{id, twinID}, Setting: axis, Lacks: counters[0]}
 	}
 	// An axis also acts through the defaults that are derived from it, as max-message-size does through
 	// chunk-size.

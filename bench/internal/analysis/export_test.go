@@ -26,5 +26,5 @@ func PooledP99(trials []*results.Histogram, timeSeries [][]results.Point) (p99 s
 
 // RatioOf compares one variant with another, without the rest of a summary.
 func (a *Analyzer) RatioOf(metric, id, baselineID string) stats.Estimate {
-	return a.Compare(metric, confidence, baselineID, id)[0].Ratio
+	return a.Compare(metric, stats.Confidence, baselineID, id)[0].Ratio
 }

@@ -11,6 +11,7 @@ import (
 
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/warning"
 	"raftlab/bench/internal/testsupport/runtest"
 )
 
@@ -45,7 +46,7 @@ func TestOneFailedTrial(t *testing.T) {
 	assert.Equal(t, len(runtest.Quiet)-1, v.Metrics["ops/s"].N)
 	assert.InDelta(t, 1000.4, v.Metrics["ops/s"].Center, 0.01)
 	assert.Equal(t, []*results.Trial{bad}, run.InvalidTrials())
-	assert.Equal(t, []results.WarningKind{results.WarnTrialFailed}, warningKinds(run))
+	assert.Equal(t, []warning.Kind{warning.TrialFailed}, warningKinds(run))
 
 	// After the run gives up on a variant, the variant keeps its earlier results.
 	const problem = "no operation was acknowledged"

@@ -3,29 +3,24 @@ package analysis
 import (
 	"slices"
 
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/results"
 )
 
-// OperationCounts counts the operations of one type in the valid trials of a variant.
-type OperationCounts struct {
-	Samples uint64 `json:"samples"` // operations that were acknowledged
-	Errors  uint64 `json:"errors"`  // operations that failed or got no response
-}
-
 // countOperations adds a trial's operations to Operations if the load is mixed.
-func (v *VariantSummary) countOperations(t *results.Trial) {
-	if !v.Variant.Mixed() {
+func (s *Samples) countOperations(t *results.Trial) {
+	if !s.Variant.Mixed() {
 		return
 	}
-	if v.Operations == nil {
-		v.Operations = map[string]OperationCounts{}
+	if s.Operations == nil {
+		s.Operations = map[string]answer.OperationCounts{}
 	}
-	for _, op := range v.Variant.ReportedOperations() {
+	for _, op := range s.Variant.ReportedOperations() {
 		acknowledged, failed := t.Counts(op)
-		counts := v.Operations[op]
+		counts := s.Operations[op]
 		counts.Samples += acknowledged
 		counts.Errors += failed
-		v.Operations[op] = counts
+		s.Operations[op] = counts
 	}
 }
 
@@ -74,27 +69,4 @@ func (a *Analyzer) PrimaryMetric(g *results.Group) string {
 		}
 	}
 	return metric
-}
-
-// ForOperation returns the comparison that covers exactly one operation type: c itself, or one of
-// ByOperation. It returns nil if there is none.
-func (c *Comparison) ForOperation(op string) *Comparison {
-	if c.Metric != "" && results.MetricByKey(c.Metric).Operation() == op {
-		return c
-	}
-	for i := range c.ByOperation {
-		if found := c.ByOperation[i].ForOperation(op); found != nil {
-			return found
-		}
-	}
-	return nil
-}
-
-// HiddenDifferences returns the differences in single operation types and side effects that matter, and that
-// c hides or understates.
-func (c *Comparison) HiddenDifferences() []Comparison {
-	return slices.DeleteFunc(c.Secondary(), func(other Comparison) bool {
-		isExpected := other.Verdict == c.Verdict && other.factor() < 2*c.factor()
-		return !other.Matters() || isExpected
-	})
 }

@@ -4,82 +4,24 @@ import (
 	"slices"
 	"strings"
 
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/stats"
-)
-
-// Problem says what went wrong with one side of a [Comparison]. Kind determines which of the other
-// fields are set.
-type Problem struct {
-	// Kind is the type of the problem.
-	Kind ProblemKind `json:"kind"`
-	// Error is the first line of the error that a trial recorded.
-	Error string `json:"error,omitempty"`
-	// Limit says how the variant broke down at the message-size limit.
-	Limit *results.Limit `json:"limit,omitempty"`
-	// Operation is the operation type that ErrorRate refers to, or [results.AllOperations].
-	Operation string `json:"operation,omitempty"`
-	// ErrorRate is the fraction of the operations that failed.
-	ErrorRate float64 `json:"error_rate,omitempty"`
-	// FailedTrials is the number of trials that failed or were invalid.
-	FailedTrials int `json:"failed_trials,omitempty"`
-	// Trials is the number of all trials, including FailedTrials.
-	Trials int `json:"trials,omitempty"`
-	// SlowStarts counts the repetitions in which either side was an outlier.
-	SlowStarts stats.OutlierCounts `json:"slow_starts,omitzero"`
-}
-
-// ProblemKind is the type of a [Problem].
-type ProblemKind string
-
-// Problems of any comparison.
-const (
-	// ProblemFailed means that the variant cannot handle the load. Error says why.
-	ProblemFailed ProblemKind = "failed"
-	// ProblemLimit means that the variant stalls, leaves a follower behind or rejects the values. Limit
-	// says which.
-	ProblemLimit ProblemKind = "limit"
-	// ProblemUnmeasured means that the variant has no valid trial, because the run was interrupted
-	// or the load generator fell behind. Error may say why.
-	ProblemUnmeasured ProblemKind = "unmeasured"
-	// ProblemErrorRate means that the variant's ErrorRate for Operation is above the baseline's.
-	ProblemErrorRate ProblemKind = "error-rate"
-	// ProblemPercentileFailed means that the compared percentile falls on a failed operation.
-	ProblemPercentileFailed ProblemKind = "percentile-failed"
-)
-
-// Problems that only the rows of a regression gate have.
-const (
-	// ProblemBothFailed means that neither side can handle the load. Error is the variant's.
-	ProblemBothFailed ProblemKind = "both-failed"
-	// ProblemBaselineFailed means that the baseline cannot handle the load. Error says why.
-	ProblemBaselineFailed ProblemKind = "baseline-failed"
-	// ProblemBaselinePercentileFailed is ProblemPercentileFailed for the baseline.
-	ProblemBaselinePercentileFailed ProblemKind = "baseline-percentile-failed"
-	// ProblemFailedTrials means that FailedTrials of the variant's Trials failed. Error says why.
-	ProblemFailedTrials ProblemKind = "failed-trials"
-	// ProblemSlowStarts means that the variant has, or may have, more SlowStarts than the baseline.
-	ProblemSlowStarts ProblemKind = "slow-starts"
-	// ProblemNotComparable means that the comparison has a Warning.
-	ProblemNotComparable ProblemKind = "not-comparable"
-	// ProblemTooFewRepetitions means that there are too few repetitions for a confidence interval.
-	ProblemTooFewRepetitions ProblemKind = "too-few-repetitions"
 )
 
 // maxExtraErrorRate is how far a recommended variant's error rate may exceed its baseline's.
 const maxExtraErrorRate = 0.01
 
 // FindProblem returns the reason why the variant is excluded from a comparison, or nil.
-func (s *Samples) FindProblem(metric string, baseline *Samples) *Problem {
+func (s *Samples) FindProblem(metric string, baseline *Samples) *answer.Problem {
 	switch {
 	case s.Limit != nil:
 		return s.LimitProblem()
 	case s.Failed:
-		return s.ErrorProblem(ProblemFailed)
+		return s.ErrorProblem(answer.ProblemFailed)
 	case s.Trials == 0:
-		return s.ErrorProblem(ProblemUnmeasured)
+		return s.ErrorProblem(answer.ProblemUnmeasured)
 	case s.PercentileFailed(metric):
-		return &Problem{Kind: ProblemPercentileFailed}
+		return &answer.Problem{Kind: answer.ProblemPercentileFailed}
 	case metric == results.MetricDowntime: // operations are expected to fail during the downtime
 		return nil
 	}
@@ -93,23 +35,23 @@ func (s *Samples) FindProblem(metric string, baseline *Samples) *Problem {
 
 // ErrorProblem returns a problem that carries the variant's error. An error has one line per node,
 // and the first is enough.
-func (s *Samples) ErrorProblem(kind ProblemKind) *Problem {
+func (s *Samples) ErrorProblem(kind answer.ProblemKind) *answer.Problem {
 	firstLine, _, _ := strings.Cut(s.Error, "\n")
-	return &Problem{Kind: kind, Error: firstLine}
+	return &answer.Problem{Kind: kind, Error: firstLine}
 }
 
 // LimitProblem returns a problem that carries the variant's Limit. For a lagging follower, it also
 // carries the error, which names the node and quotes the servers.
-func (s *Samples) LimitProblem() *Problem {
-	p := &Problem{Kind: ProblemLimit}
+func (s *Samples) LimitProblem() *answer.Problem {
+	p := &answer.Problem{Kind: answer.ProblemLimit}
 	if s.Limit.IsAboutFollower() {
-		p = s.ErrorProblem(ProblemLimit)
+		p = s.ErrorProblem(answer.ProblemLimit)
 	}
 	p.Limit = s.Limit
 	return p
 }
 
 // ErrorRateProblem returns a problem that carries the error rate of an operation type.
-func (s *Samples) ErrorRateProblem(op string) *Problem {
-	return &Problem{Kind: ProblemErrorRate, Operation: op, ErrorRate: s.errorRate(op)}
+func (s *Samples) ErrorRateProblem(op string) *answer.Problem {
+	return &answer.Problem{Kind: answer.ProblemErrorRate, Operation: op, ErrorRate: s.errorRate(op)}
 }

@@ -5,12 +5,13 @@ import (
 
 	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/warning"
 	"raftlab/kv/setting"
 )
 
 // checkLatentStall warns if only the size of its proposals sets a working variant apart from one that
 // stalled on an oversized append. It stalls too as soon as a follower has a backlog.
-func (a *Analyzer) checkLatentStall(v *Samples) *results.Warning {
+func (a *Analyzer) checkLatentStall(v *Samples) *warning.Warning {
 	if !v.Worked() {
 		return nil
 	}
@@ -20,7 +21,7 @@ func (a *Analyzer) checkLatentStall(v *Samples) *results.Warning {
 			continue
 		}
 		if !slices.ContainsFunc(results.ChangedAxes(a.Run.Experiment.Axes, &v.Variant, other), mayBoundAppends) {
-			return new(results.WarnLatentStall.New("variant", v.NameInSentence()).About(v.Variant.ID))
+			return new(warning.LatentStall.New("variant", v.NameInSentence()).About(v.Variant.ID))
 		}
 	}
 	return nil

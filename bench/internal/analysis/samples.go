@@ -5,7 +5,10 @@ import (
 	"math"
 	"slices"
 
+	"raftlab/bench/internal/answer"
+	"raftlab/bench/internal/answer/stage"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/warning"
 	"raftlab/bench/internal/stats"
 )
 
@@ -34,7 +37,7 @@ func divide(numerators, denominators []float64) []float64 {
 
 // Samples holds the measurements of one variant, from which its estimates are computed.
 type Samples struct {
-	VariantSummary // without Metrics
+	answer.VariantSummary // without Metrics
 
 	// UnusableTrials is the number of trials that failed or are invalid.
 	UnusableTrials int
@@ -47,9 +50,9 @@ type Samples struct {
 	emptyTrials      []*results.Trial   // those whose window was too short for any operation
 	censoredMetrics  []string           // metrics for which some trial has only a bound
 	optimisticRates  []string           // see results.Variant.IsOptimistic
-	shortWindows     []results.Warning  // one of each trial whose window was too short
-	followerWarnings []results.Warning  // one of each valid trial that ended with a follower behind
-	latentStall      *results.Warning   // see checkLatentStall
+	shortWindows     []warning.Warning  // one of each trial whose window was too short
+	followerWarnings []warning.Warning  // one of each valid trial that ended with a follower behind
+	latentStall      *warning.Warning   // see checkLatentStall
 
 	trials        []*results.Trial           // the valid ones
 	statistics    map[string]stats.Statistic // by metric; filled on demand
@@ -60,7 +63,7 @@ type Samples struct {
 // newSamples collects a variant's measured trials. failed is run.FailedVariants().
 func newSamples(run *results.Run, v *results.Variant, failed map[string]string) *Samples {
 	s := &Samples{
-		VariantSummary: VariantSummary{Variant: *v, sampleCounts: map[string]sampleCount{}},
+		VariantSummary: answer.VariantSummary{Variant: *v, SampleCounts: map[string]answer.SampleCount{}},
 		values:         sampleTable{},
 		series:         map[string]*series{},
 		halves:         sampleTable{},
@@ -87,7 +90,7 @@ func newSamples(run *results.Run, v *results.Variant, failed map[string]string) 
 		}
 		s.Errors += t.Failed()
 		for _, w := range t.Warnings {
-			if w.Kind == results.WarnShortWindow && !t.Superseded {
+			if w.Kind == warning.ShortWindow && !t.Superseded {
 				s.shortWindows = append(s.shortWindows, w)
 			}
 		}
@@ -104,7 +107,7 @@ func newSamples(run *results.Run, v *results.Variant, failed map[string]string) 
 	s.mergeHistograms()
 	s.Utilization, s.UtilizationIsOfCatchUp = medianUtilization(s.trials)
 	s.LimitsHit = limitsHit(s.trials)
-	for _, path := range Paths {
+	for _, path := range stage.Paths {
 		s.estimateSlowest(path)
 	}
 	return s
@@ -174,15 +177,9 @@ func (s *Samples) IsCensored(metric string) bool {
 // NeverWorked reports whether the variant was tried and no trial was valid.
 func (s *Samples) NeverWorked() bool { return s.Trials == 0 && s.UnusableTrials > 0 }
 
-// IsFailedLatency reports whether a metric is a latency percentile and the value means that the
-// percentile falls on a failed operation.
-func IsFailedLatency(metric string, value float64) bool {
-	return results.IsLatency(metric) && value >= float64(results.FailedLatencyNs)
-}
-
 // PercentileFailed reports whether so many operations failed that the metric falls on one of them.
 func (s *Samples) PercentileFailed(metric string) bool {
-	return IsFailedLatency(metric, s.Estimate(metric).Center)
+	return results.IsFailedLatency(metric, s.Estimate(metric).Center)
 }
 
 // errorRate returns the fraction of the operations in valid trials that failed. op is an operation

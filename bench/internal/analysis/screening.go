@@ -3,6 +3,7 @@ package analysis
 import (
 	"math"
 
+	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
 
@@ -28,7 +29,7 @@ func (a *Analyzer) Speedups(id string) (primary, secondary float64) {
 		switch hasValues := value > 0 && usual > 0; {
 		case !hasValues:
 			return 1
-		case Direction(metric) == stats.HigherIsBetter:
+		case results.Direction(metric) == stats.HigherIsBetter:
 			return value / usual
 		}
 		return usual / value

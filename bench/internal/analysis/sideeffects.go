@@ -3,6 +3,7 @@ package analysis
 import (
 	"slices"
 
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
@@ -13,7 +14,7 @@ import (
 // is clear. Otherwise the advice is exactly what it would be without it.
 
 // sideEffectMetrics returns the metrics that count beside the primary one in the comparisons with a baseline.
-func (a *Analyzer) sideEffectMetrics(primary string, baseline *Samples, comparisons []Comparison) []string {
+func (a *Analyzer) sideEffectMetrics(primary string, baseline *Samples, comparisons []answer.Comparison) []string {
 	v := &baseline.Variant
 	if !a.goalOf(v).WeighsSideEffects {
 		return nil
@@ -27,7 +28,7 @@ func (a *Analyzer) sideEffectMetrics(primary string, baseline *Samples, comparis
 	hasPauses := v.Rate() > 0 || v.Thinks()
 	medians := forEachOperation(v, results.MetricP50)
 	for i, p99 := range forEachOperation(v, results.MetricP99) {
-		lacksSamples := func(c Comparison) bool { return c.IsValid() && !a.samples[c.Variant].knows(p99) }
+		lacksSamples := func(c answer.Comparison) bool { return c.IsValid() && !a.samples[c.Variant].knows(p99) }
 		metrics = append(metrics, p99)
 		if hasPauses && (!baseline.knows(p99) || slices.ContainsFunc(comparisons, lacksSamples)) {
 			metrics = append(metrics, medians[i])
@@ -46,12 +47,12 @@ func forEachOperation(v *results.Variant, percentile string) []string {
 
 // addSideEffects sets the SideEffects of the comparisons with a baseline by a primary metric. They are corrected
 // for their number and for that metric, whose own intervals stay as they are.
-func (a *Analyzer) addSideEffects(comparisons []Comparison, primary string, level float64, baseline *Samples) {
+func (a *Analyzer) addSideEffects(comparisons []answer.Comparison, primary string, level float64, baseline *Samples) {
 	metrics := a.sideEffectMetrics(primary, baseline, comparisons)
 	level = stats.PerComparisonConfidence(level, 1+len(metrics))
 	for _, metric := range metrics {
 		var ids []string
-		byID := map[string]*Comparison{}
+		byID := map[string]*answer.Comparison{}
 		for i := range comparisons {
 			if c := &comparisons[i]; c.IsValid() && areComparableBy(metric, a.samples[c.Variant], baseline) {
 				ids = append(ids, c.Variant)
@@ -83,29 +84,5 @@ func haveSameLoad(v, w *Samples) bool {
 // knows reports whether a metric has enough samples, and is more than a bound.
 func (s *Samples) knows(metric string) bool {
 	e := stats.Estimate{Center: s.statistic(metric).Value}
-	return IsExact(metric, e) && s.Supports(metric, e)
-}
-
-// clearSideEffects returns those of SideEffects whose whole interval lies beyond [stats.EquivalenceMargin].
-func (c *Comparison) clearSideEffects() []Comparison {
-	return slices.DeleteFunc(slices.Clone(c.SideEffects), func(effect Comparison) bool {
-		return max(effect.Ratio.Lo, 1/effect.Ratio.Hi) <= 1+stats.EquivalenceMargin
-	})
-}
-
-// Secondary returns the comparisons that advice weighs beside c itself: ByOperation, and those of SideEffects
-// that clearly differ.
-func (c *Comparison) Secondary() []Comparison {
-	return slices.Concat(c.ByOperation, c.clearSideEffects())
-}
-
-// By returns the comparison by a metric: c itself, or one of ByOperation or SideEffects. It returns nil if
-// there is none.
-func (c *Comparison) By(metric string) *Comparison {
-	for _, candidate := range slices.Concat([]Comparison{*c}, c.ByOperation, c.SideEffects) {
-		if candidate.Metric == metric {
-			return &candidate
-		}
-	}
-	return nil
+	return answer.IsExact(metric, e) && s.Supports(metric, e)
 }

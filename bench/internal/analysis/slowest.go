@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"raftlab/bench/internal/answer"
+	"raftlab/bench/internal/answer/stage"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
@@ -18,30 +20,30 @@ const slowestQuantile = 1 - results.SlowestShare
 
 // estimateSlowest estimates the stages of the slowest requests of a path. It withholds them if there are
 // too few, or if those requests belong to a trial that has no stages.
-func (s *Samples) estimateSlowest(path Path) {
+func (s *Samples) estimateSlowest(path stage.Path) {
 	var trials []*results.Trial
 	var requests uint64
 	for _, t := range s.trials {
-		if b := path.recorded(t); b != nil && hasSlowest(b) {
+		if b := recordedStages(path, t); b != nil && hasSlowest(b) {
 			trials = append(trials, t)
 			requests += b.Requests()
 		}
 	}
-	if !HasSamplesFor(slowestQuantile, requests) {
+	if !answer.HasSamplesFor(slowestQuantile, requests) {
 		return
 	}
 
-	ops := path.operationsOf(&s.Variant)
+	ops := operationsOf(path, &s.Variant)
 	weights := tailWeights(trials, ops)
-	means := map[Stage]float64{}
+	means := map[stage.Stage]float64{}
 	for i, t := range trials {
-		b := path.recorded(t)
-		parts, totalNs := path.divide(b, SlowestRequests)
+		b := recordedStages(path, t)
+		parts, totalNs := divideLatency(path, b, stage.SlowestRequests)
 		weight := float64(b.Requests()) / float64(requests)
 		if weights != nil && totalNs > 0 {
 			weight = weights[i]
 		}
-		for _, part := range append(parts, StageTime{Stage: path.stage(total), MeanNs: totalNs}) {
+		for _, part := range append(parts, stage.Time{Stage: path.Total(), MeanNs: totalNs}) {
 			means[part.Stage] += weight * part.MeanNs
 		}
 	}
@@ -49,14 +51,14 @@ func (s *Samples) estimateSlowest(path Path) {
 	// The total and the p99 can each be off by a bucket, which must not reverse their order.
 	const maxRounding = 1 + 2*results.MaxBucketWidth
 	rounding := 1.0
-	if totalNs := means[path.stage(total)]; weights != nil && totalNs > 0 {
+	if totalNs := means[path.Total()]; weights != nil && totalNs > 0 {
 		rounding = max(1, s.lowestP99(ops)/totalNs)
 	}
 	if rounding > maxRounding {
 		return
 	}
-	for stage, ns := range means {
-		s.slowestStages[stage.Key(SlowestRequests)] = stats.Estimate{Center: rounding * ns, N: len(trials)}
+	for st, ns := range means {
+		s.slowestStages[st.Key(stage.SlowestRequests)] = stats.Estimate{Center: rounding * ns, N: len(trials)}
 	}
 }
 
@@ -64,8 +66,8 @@ func (s *Samples) estimateSlowest(path Path) {
 func hasSlowest(b *results.Breakdown) bool { return float64(b.Requests())*results.SlowestShare >= 1 }
 
 // operationsOf returns the operation types under which a variant reports the latency of the path.
-func (p Path) operationsOf(v *results.Variant) []string {
-	ops := slices.DeleteFunc(v.ReportedOperations(), func(op string) bool { return !slices.Equal(pathsOf(op), []Path{p}) })
+func operationsOf(p stage.Path, v *results.Variant) []string {
+	ops := slices.DeleteFunc(v.ReportedOperations(), func(op string) bool { return !slices.Equal(pathsOf(op), []stage.Path{p}) })
 	if len(ops) == 0 {
 		return []string{results.AllOperations}
 	}

@@ -8,7 +8,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/answer"
+	"raftlab/bench/internal/answer/stage"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/testsupport/runtest"
@@ -25,19 +26,19 @@ func TestStageMetrics(t *testing.T) {
 	run.Trials[4].Stages = &results.Stages{InvalidReason: "the leader changed"}
 
 	metrics := runtest.Summarize(run).Variants[0].Metrics
-	for stage, want := range map[analysis.Stage]float64{
-		analysis.StageQueue:       11e3,
-		analysis.StageDisk:        1000e3,
-		analysis.StageApply:       50e3,
-		analysis.StageRespond:     5e3,
-		analysis.StageWriteClient: 300e3,
+	for s, want := range map[stage.Stage]float64{
+		stage.Queue:       11e3,
+		stage.Disk:        1000e3,
+		stage.Apply:       50e3,
+		stage.Respond:     5e3,
+		stage.WriteClient: 300e3,
 	} {
-		assert.InDelta(t, want, metrics[stage.Key(analysis.AllRequests)].Center, 1, stage)
-		assert.Equal(t, 4, metrics[stage.Key(analysis.AllRequests)].N, stage)
-		assert.InDelta(t, 10*want, metrics[stage.Key(analysis.SlowestRequests)].Center, 10, stage)
+		assert.InDelta(t, want, metrics[s.Key(stage.AllRequests)].Center, 1, s)
+		assert.Equal(t, 4, metrics[s.Key(stage.AllRequests)].N, s)
+		assert.InDelta(t, 10*want, metrics[s.Key(stage.SlowestRequests)].Center, 10, s)
 	}
 
-	mean := metrics[analysis.StageDisk.Key(analysis.AllRequests)]
+	mean := metrics[stage.Disk.Key(stage.AllRequests)]
 	assert.Less(t, mean.Lo, 1000e3)
 	assert.Greater(t, mean.Hi, 1000e3)
 }
@@ -47,8 +48,8 @@ func TestNoNegativeStage(t *testing.T) {
 	run := runtest.OneLoad(runtest.Quiet[:1])
 	runtest.SetStages(run, "v01", runtest.Breakdown{10e3, 1000e3, 50e3, 5e3, -300e3})
 	v := runtest.Summarize(run).Variants[0]
-	assert.NotContains(t, v.Metrics, analysis.StageWriteClient.Key(analysis.AllRequests))
-	assert.Nil(t, v.Breakdown(analysis.WritePath.Stages(), analysis.AllRequests))
+	assert.NotContains(t, v.Metrics, stage.WriteClient.Key(stage.AllRequests))
+	assert.Nil(t, v.Breakdown(stage.WritePath.Stages(), stage.AllRequests))
 }
 
 // A result names the stage that loses the most time, but only if the loss is significant.
@@ -76,27 +77,27 @@ func TestAttribution(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		slow []runtest.Breakdown
-		want analysis.Attribution // without the variants and the interval; zero if there must be none
+		want answer.Attribution // without the variants and the interval; zero if there must be none
 	}{
 		{
 			name: "disk",
 			slow: slower(fast, runtest.InDisk, 900e3, 1000e3, 1100e3),
-			want: analysis.Attribution{Stage: analysis.StageDisk, Fraction: 1},
+			want: answer.Attribution{Stage: stage.Disk, Fraction: 1},
 		},
 		{
 			name: "less than half",
 			slow: spread,
-			want: analysis.Attribution{Stage: analysis.StageDisk, Fraction: 0.4},
+			want: answer.Attribution{Stage: stage.Disk, Fraction: 0.4},
 		},
 		{
 			name: "queue",
 			slow: slower(fast, runtest.InQueue, 400e3, 410e3),
-			want: analysis.Attribution{Stage: analysis.StageQueue, Fraction: 1},
+			want: answer.Attribution{Stage: stage.Queue, Fraction: 1},
 		},
 		{
 			name: "outside",
 			slow: slower(fast, runtest.Outside, 400e3, 410e3),
-			want: analysis.Attribution{Stage: analysis.StageWriteClient, Fraction: 1},
+			want: answer.Attribution{Stage: stage.WriteClient, Fraction: 1},
 		},
 		{name: "noise", slow: slower(fast, runtest.InDisk, 900e3, -900e3, 300e3, -200e3)},
 		{name: "no difference", slow: fast},
@@ -129,7 +130,7 @@ func TestStageIntervalsAreNotNegative(t *testing.T) {
 	fast := runtest.Breakdown{1e3, 0, 1, 1, 1}
 	slow := runtest.Breakdown{1e3, 900e3, 1, 1, 1}
 	runtest.SetStages(run, "v01", fast, fast, fast, fast, fast, slow)
-	mean := runtest.Summarize(run).Variants[0].Metrics[analysis.StageDisk.Key(analysis.AllRequests)]
+	mean := runtest.Summarize(run).Variants[0].Metrics[stage.Disk.Key(stage.AllRequests)]
 	assert.Equal(t, []float64{0, 150e3, 0.95}, []float64{mean.Lo, mean.Center, mean.Confidence})
 }
 
@@ -148,15 +149,15 @@ func stalledWrites(count uint64) *results.Breakdown {
 func TestBreakdownAddsUpToTheResponseTime(t *testing.T) {
 	run := runtest.OneLoad(runtest.Quiet[:1])
 	run.Trials[0].Stages = &results.Stages{Writes: stalledWrites(2000)}
-	want := &analysis.Breakdown{TotalNs: 250e6, Parts: []analysis.StageTime{
-		{Stage: analysis.StageWriteUnsent, MeanNs: 44e6},
-		{Stage: analysis.StageReplication, MeanNs: 4e6},
-		{Stage: analysis.StageDisk, MeanNs: 200e6},
-		{Stage: analysis.StageWriteClient, MeanNs: 2e6},
+	want := &stage.Breakdown{TotalNs: 250e6, Parts: []stage.Time{
+		{Stage: stage.WriteUnsent, MeanNs: 44e6},
+		{Stage: stage.Replication, MeanNs: 4e6},
+		{Stage: stage.Disk, MeanNs: 200e6},
+		{Stage: stage.WriteClient, MeanNs: 2e6},
 	}}
 	v := runtest.Summarize(run).Variants[0]
-	assert.Equal(t, want, v.Breakdown(analysis.WritePath.Stages(), analysis.SlowestRequests))
-	assert.Nil(t, v.Breakdown(analysis.GetPath.Stages(), analysis.AllRequests))
+	assert.Equal(t, want, v.Breakdown(stage.WritePath.Stages(), stage.SlowestRequests))
+	assert.Nil(t, v.Breakdown(stage.GetPath.Stages(), stage.AllRequests))
 }
 
 // The slowest 1% need 1,000 writes in all trials and 100 in each, however many gets the load has.
@@ -176,9 +177,9 @@ func TestSlowestStagesNeedSamples(t *testing.T) {
 			trial.Stages = &results.Stages{Writes: stalledWrites(tt.writes)}
 		}
 		v := runtest.Summarize(run).Variants[0]
-		stages := analysis.WritePath.Stages()
-		assert.NotNil(t, v.Breakdown(stages, analysis.AllRequests), "%+v", tt)
-		assert.Equal(t, tt.want, v.Breakdown(stages, analysis.SlowestRequests) != nil, "%+v", tt)
+		stages := stage.WritePath.Stages()
+		assert.NotNil(t, v.Breakdown(stages, stage.AllRequests), "%+v", tt)
+		assert.Equal(t, tt.want, v.Breakdown(stages, stage.SlowestRequests) != nil, "%+v", tt)
 	}
 }
 
@@ -197,7 +198,7 @@ func TestAttributionAcrossReleases(t *testing.T) {
 		}
 		trial.Stages = &results.Stages{Writes: writes}
 	}
-	assert.Equal(t, analysis.StageWriteClient, runtest.FirstResult(run).Attribution.Stage)
+	assert.Equal(t, stage.WriteClient, runtest.FirstResult(run).Attribution.Stage)
 }
 
 // Eight clients of a closed loop take 4 ms in three trials, and 40 ms in one that has a tenth of
@@ -220,9 +221,9 @@ func TestStagesAddUpToTheMeanOfTheHistogram(t *testing.T) {
 		}}
 	}
 	v := runtest.Summarize(run).Variants[0]
-	stages := v.Breakdown(analysis.WritePath.Stages(), analysis.AllRequests)
+	stages := v.Breakdown(stage.WritePath.Stages(), stage.AllRequests)
 	_, meanNs := v.Latency.Tail(0)
 	assert.InEpsilon(t, meanNs, stages.TotalNs, results.MaxBucketWidth)
-	assert.InEpsilon(t, 32e9/6200, stages.Of(analysis.StageReplication)+stages.Of(analysis.StageDisk), 1e-9)
-	assert.Equal(t, analysis.StageReplication, stages.Largest().Stage)
+	assert.InEpsilon(t, 32e9/6200, stages.Of(stage.Replication)+stages.Of(stage.Disk), 1e-9)
+	assert.Equal(t, stage.Replication, stages.Largest().Stage)
 }

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"raftlab/bench/internal/judge"
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 	"raftlab/bench/internal/testsupport/runtest"
@@ -53,8 +53,8 @@ func TestSummarize(t *testing.T) {
 
 	assert.Equal(t, stats.Equivalent, summary.Controls[0].Verdict, "the A/A control")
 
-	assert.Equal(t, judge.UseGood, result.Kind)
-	assert.Equal(t, []string{"v02", "v03"}, judge.VariantsOf(result.With(judge.Use)))
+	assert.Equal(t, answer.UseGood, result.Kind)
+	assert.Equal(t, []string{"v02", "v03"}, answer.VariantsOf(result.With(answer.Use)))
 	assert.Equal(t, 0.95, result.Confidence)
 }
 

@@ -6,15 +6,16 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/analysis"
-	"raftlab/bench/internal/judge"
+	"raftlab/bench/internal/analysis/drift"
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/warning"
 	"raftlab/bench/internal/stats"
 	"raftlab/bench/internal/testsupport/runtest"
 )
 
-func warningKinds(run *results.Run) []results.WarningKind {
-	var kinds []results.WarningKind
+func warningKinds(run *results.Run) []warning.Kind {
+	var kinds []warning.Kind
 	for _, w := range runtest.Summarize(run).Warnings {
 		kinds = append(kinds, w.Kind)
 	}
@@ -22,11 +23,11 @@ func warningKinds(run *results.Run) []results.WarningKind {
 }
 
 func TestWarningsAreOrderedBySeverity(t *testing.T) {
-	assert.Equal(t, []results.WarningKind{
-		results.WarnInvalidTrials,
-		results.WarnElection,
-		results.WarnControlDiffers,
-		results.WarnTargetNote,
+	assert.Equal(t, []warning.Kind{
+		warning.InvalidTrials,
+		warning.Election,
+		warning.ControlDiffers,
+		warning.TargetNote,
 	}, warningKinds(runtest.Doubtful()))
 }
 
@@ -39,7 +40,7 @@ func TestLagWarning(t *testing.T) {
 		run.Trials[i].LagFraction = fraction
 	}
 	run.Trials[3].Downgrade(results.OutcomeLate, "the load generator fell behind its schedule")
-	require.Equal(t, []results.WarningKind{results.WarnInvalidTrials, results.WarnLag}, warningKinds(run))
+	require.Equal(t, []warning.Kind{warning.InvalidTrials, warning.Lag}, warningKinds(run))
 	assert.Equal(t, stats.Estimate{Center: 0.31, Lo: 0.12, Hi: 0.31, N: 2}, runtest.Summarize(run).Warnings[1].Estimate)
 }
 
@@ -48,15 +49,15 @@ func TestDrift(t *testing.T) {
 		t.Run("rate="+rate, func(t *testing.T) {
 			steady := runtest.Drifting(nil, rate)
 			assert.Empty(t, runtest.Summarize(steady).Warnings)
-			assert.True(t, analysis.Drift(steady).Equivalent())
+			assert.True(t, drift.Of(steady).Equivalent())
 
 			rising := runtest.Drifting(map[string]float64{"v01": 0.5, "v02": 0.5}, rate)
 			warnings := runtest.Summarize(rising).Warnings
 			require.Len(t, warnings, 1)
-			assert.Equal(t, results.WarnDrift, warnings[0].Kind)
+			assert.Equal(t, warning.Drift, warnings[0].Kind)
 			assert.Empty(t, warnings[0].Variants, "the whole run is affected")
 			assert.InDelta(t, 1.25, warnings[0].Estimate.Center, 0.05)
-			assert.Greater(t, analysis.Drift(rising).Center, 1.1)
+			assert.Greater(t, drift.Of(rising).Center, 1.1)
 		})
 	}
 }
@@ -73,7 +74,7 @@ func TestDriftWithThinkTime(t *testing.T) {
 				trial.Series[i].Operations /= divisor
 			}
 		}
-		return runtest.Summarize(run).Warnings.Has(results.WarnDrift)
+		return runtest.Summarize(run).Warnings.Has(warning.Drift)
 	}
 	assert.True(t, drifts("10ms", 1), "thousands of operations")
 	assert.False(t, drifts("10ms", 100), "dozens of operations")
@@ -110,12 +111,12 @@ func TestControlFarFromEquivalentGivesNoAdvice(t *testing.T) {
 	baseline := []float64{100, 100, 100, 100}
 	control := []float64{67, 150, 67, 150}
 	result := runtest.FirstResult(withControl(baseline, []float64{130, 131, 129, 130}, control))
-	assert.Equal(t, judge.Inconclusive, result.Kind)
-	assert.Equal(t, results.WarnControlFar, result.Warning().Kind)
+	assert.Equal(t, answer.Inconclusive, result.Kind)
+	assert.Equal(t, warning.ControlFar, result.Warning().Kind)
 	assert.Equal(t, "v01", result.Best)
 
 	result = runtest.FirstResult(withControl(baseline, []float64{1300, 1310, 1290, 1300}, control))
-	assert.Equal(t, judge.UseGood, result.Kind, "the gain exceeds anything that the control allows")
+	assert.Equal(t, answer.UseGood, result.Kind, "the gain exceeds anything that the control allows")
 }
 
 func TestEquivalentControlIsNoWarning(t *testing.T) {
@@ -133,6 +134,6 @@ func TestVariantThatSlowsDownIsNotCompared(t *testing.T) {
 	}
 	c := runtest.FirstResult(run).Row("v02").Comparison
 	require.NotNil(t, c.Warning)
-	assert.Equal(t, results.WarnSlowdown, c.Warning.Kind)
+	assert.Equal(t, warning.Slowdown, c.Warning.Kind)
 	assert.Equal(t, stats.Inconclusive, c.Verdict)
 }

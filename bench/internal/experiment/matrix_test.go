@@ -19,6 +19,7 @@ import (
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/warning"
 	"raftlab/internal/testutil"
 )
 
@@ -342,6 +343,6 @@ func TestWarnsIfVariantIgnoresServerBin(t *testing.T) {
 		}
 		m, err := Expand(e)
 		require.NoError(t, err)
-		assert.Equal(t, test.want, m.Warnings.Has(results.WarnOwnBuild), test)
+		assert.Equal(t, test.want, m.Warnings.Has(warning.OwnBuild), test)
 	}
 }

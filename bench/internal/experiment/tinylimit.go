@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/warning"
 )
 
 // warnOfTinyLimits warns of each limit in bytes that was probably meant as a count, because it has no unit
@@ -23,7 +24,7 @@ func (m *Matrix) warnOfTinyLimits() {
 	}
 	for _, key := range slices.Sorted(maps.Keys(tiny)) {
 		if limit, ok := results.LookupByteLimit(key); ok && len(tiny[key]) == 1 {
-			m.Warnings.Add(results.WarnTinyLimit.New(
+			m.Warnings.Add(warning.TinyLimit.New(
 				"setting", key, "value", tiny[key][0], "effect", limit.Effect, "remedy", limit.Remedy))
 		}
 	}

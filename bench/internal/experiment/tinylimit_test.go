@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/warning"
 )
 
 func TestWarningOfTinyLimits(t *testing.T) {
@@ -24,6 +24,6 @@ func TestWarningOfTinyLimits(t *testing.T) {
 		require.NoError(t, err, source)
 		m, err := Expand(e)
 		require.NoError(t, err, source)
-		assert.Equal(t, want, m.Warnings.Has(results.WarnTinyLimit), source)
+		assert.Equal(t, want, m.Warnings.Has(warning.TinyLimit), source)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/warning"
 	"raftlab/kv/setting"
 )
 
@@ -127,7 +128,7 @@ func (m *Matrix) applyWorkload(c *candidate) error {
 		}
 	}
 	if len(overridden) > 0 {
-		m.Warnings.Add(results.WarnWorkloadModified.New("workload", s.Workload, "changes", strings.Join(overridden, ", ")))
+		m.Warnings.Add(warning.WorkloadModified.New("workload", s.Workload, "changes", strings.Join(overridden, ", ")))
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
@@ -18,13 +19,13 @@ var guaranteeAxes = param.WithRole(setting.RoleGuarantee, setting.RoleScenario)
 
 // advise judges the rows of a result whose variants are alternatives, and sets its best variant and its kind.
 // The rows must have their comparisons, and those that have failed their judgments.
-func (j *judge) advise(r *Result) {
+func (j *judge) advise(r *answer.Result) {
 	var candidates []string
 	for i := range r.Rows {
 		switch row := &r.Rows[i]; {
-		case row.Advice == Failed:
+		case row.Advice == answer.Failed:
 		case !j.Samples(row.Variant).Variant.IsAdvisable():
-			row.Judgment = undecided(ReasonNotASetting)
+			row.Judgment = undecided(answer.ReasonNotASetting)
 		default:
 			candidates = append(candidates, row.Variant)
 		}
@@ -46,25 +47,25 @@ func (j *judge) advise(r *Result) {
 		r.Row(id).Judgment = judgment
 	}
 	r.Best = cmp.Or(best, r.Baseline)
-	r.Kind = r.kindOfAdvice(j.Run)
+	r.Kind = kindOfAdvice(r, j.Run)
 	j.findLargeEnough(r)
 }
 
 // checkCandidate returns the judgment of a variant that cannot be compared with any other, or else the zero
 // value. A warning is left to the variant's comparisons, unless it has no rival.
-func (j *judge) checkCandidate(r *Result, id string, isAlone bool) Judgment {
+func (j *judge) checkCandidate(r *answer.Result, id string, isAlone bool) answer.Judgment {
 	v := j.Samples(id)
 	switch warning := cmp.Or(analysis.CheckCensored(r.Metric, v), analysis.CheckReliable(v)); {
 	case isAlone && len(r.Unexercised) > 0:
-		return undecided(ReasonUnexercised)
+		return undecided(answer.ReasonUnexercised)
 	case v.Trials == 0:
-		return Judgment{Advice: Undecided, Reason: ReasonUnmeasured, Problem: v.ErrorProblem(analysis.ProblemUnmeasured)}
+		return answer.Judgment{Advice: answer.Undecided, Reason: answer.ReasonUnmeasured, Problem: v.ErrorProblem(answer.ProblemUnmeasured)}
 	case warning != nil && isAlone:
-		return Judgment{Advice: Undecided, Reason: ReasonNotComparable, Warning: warning}
+		return answer.Judgment{Advice: answer.Undecided, Reason: answer.ReasonNotComparable, Warning: warning}
 	case v.Estimate(r.Metric).N < r.MinRepetitions:
-		return undecided(ReasonFewRepetitions)
+		return undecided(answer.ReasonFewRepetitions)
 	}
-	return Judgment{}
+	return answer.Judgment{}
 }
 
 // compareAll compares some variants of a result with each other. It prefers those with the fewest
@@ -72,7 +73,7 @@ func (j *judge) checkCandidate(r *Result, id string, isAlone bool) Judgment {
 //
 // The comparisons with the baseline are those of the rows, which the tables show. The data decide
 // which of the others matter, so these have the Šidák correction for all pairs.
-func (j *judge) compareAll(r *Result, ids []string) *contest {
+func (j *judge) compareAll(r *answer.Result, ids []string) *contest {
 	changes := func(id string) int {
 		return len(results.ChangedAxes(j.Run.Experiment.Axes, j.Run.Variant(id), j.Run.Variant(r.Baseline)))
 	}
@@ -81,7 +82,7 @@ func (j *judge) compareAll(r *Result, ids []string) *contest {
 	c := &contest{
 		ids:         ids,
 		baseline:    r.Baseline,
-		comparisons: map[pair]analysis.Comparison{},
+		comparisons: map[pair]answer.Comparison{},
 		hiddenCosts: map[pair]bool{},
 		nameOf:      func(id string) string { return j.Samples(id).Name },
 	}
@@ -116,9 +117,9 @@ func (j *judge) hidesCost(v, w *analysis.Samples) bool {
 	return len(results.ChangedAxes(slices.Concat(guarantees, conditions), &v.Variant, &w.Variant)) > 0
 }
 
-// findRemedy returns the value of [Result.Remedy] for a result that has its pair. If the group's baseline has
+// findRemedy returns the value of [answer.Result.Remedy] for a result that has its pair. If the group's baseline has
 // failed, any variant will do that is reliable and not beaten, although it may not be known as the best.
-func (j *judge) findRemedy(r *Result) string {
+func (j *judge) findRemedy(r *answer.Result) string {
 	if r.Baseline == j.group.Baseline {
 		if r.Avoids(r.Baseline) && !r.Avoids(r.Pair.Variant) && r.Pair.ClearGain() != nil {
 			return r.Pair.Variant
@@ -126,11 +127,32 @@ func (j *judge) findRemedy(r *Result) string {
 		return ""
 	}
 	for _, id := range append([]string{r.Best}, r.Variants()...) {
-		isContestant := r.Recommends(id) || slices.Contains(VariantsOf(r.UndecidedFor(
-			ReasonImprecise, ReasonRivalUnknown, ReasonTradeOff, ReasonNotComparable)), id)
+		isContestant := r.Recommends(id) || slices.Contains(answer.VariantsOf(r.UndecidedFor(
+			answer.ReasonImprecise, answer.ReasonRivalUnknown, answer.ReasonTradeOff, answer.ReasonNotComparable)), id)
 		if isContestant && analysis.CheckReliable(j.Samples(id)) == nil {
 			return id
 		}
 	}
 	return ""
+}
+
+// kindOfAdvice returns the kind of a result whose rows have their advice. "Keep" is for a baseline that the
+// experiment names.
+func kindOfAdvice(r *answer.Result, run *results.Run) answer.Kind {
+	good := r.With(answer.Use)
+	isUnknown := len(r.UndecidedFor(answer.ReasonFewRepetitions, answer.ReasonNotComparable)) > 0
+	open := len(r.With(answer.Undecided)) - len(r.UndecidedFor(answer.ReasonNotASetting))
+	switch {
+	case len(good) == 1 && good[0].Variant == r.Baseline && run.Variant(r.Baseline).Baseline:
+		return answer.KeepBaseline
+	case len(good) > 0:
+		return answer.UseGood
+	case len(r.UndecidedFor(answer.ReasonTradeOff)) > 0 && !isUnknown:
+		return answer.TradeOff
+	case len(r.With(answer.Avoid)) > 0:
+		return answer.AvoidLosers
+	case open > 0 && len(r.UndecidedFor(answer.ReasonUnexercised)) == open:
+		return answer.NotExercised
+	}
+	return answer.Inconclusive
 }

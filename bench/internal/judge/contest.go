@@ -4,7 +4,8 @@ import (
 	"cmp"
 	"slices"
 
-	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/answer"
+	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
 
@@ -24,7 +25,7 @@ type contest struct {
 	baseline string // it need not be among ids
 	nameOf   func(id string) string
 	// comparisons has one entry for each two variants, in either order.
-	comparisons map[pair]analysis.Comparison
+	comparisons map[pair]answer.Comparison
 	// hiddenCosts is set if the first variant gives up something against the second that their
 	// comparison does not show, such as durability.
 	hiddenCosts map[pair]bool
@@ -38,7 +39,7 @@ type pair [2]string
 
 // judge returns the judgment of each variant by its ID, and the one to examine first. That is one to use
 // if there is any.
-func (c *contest) judge() (judgments map[string]Judgment, best string) {
+func (c *contest) judge() (judgments map[string]answer.Judgment, best string) {
 	unbeaten := c.survivors()
 	// If a variant beats the baseline at no cost, a faster one that slows some operation type down, or
 	// has a longer tail, does not stand in its way.
@@ -50,14 +51,14 @@ func (c *contest) judge() (judgments map[string]Judgment, best string) {
 		rivals = slices.DeleteFunc(rivals, hasCost)
 	}
 
-	judgments = map[string]Judgment{}
+	judgments = map[string]answer.Judgment{}
 	var good []string
 	for _, id := range unbeaten {
-		judgments[id] = undecided(ReasonTradeOff)
+		judgments[id] = undecided(answer.ReasonTradeOff)
 		if slices.Contains(rivals, id) {
 			judgments[id] = c.doubt(id, rivals)
 		}
-		if judgments[id].Advice == Use {
+		if judgments[id].Advice == answer.Use {
 			good = append(good, id)
 		}
 	}
@@ -70,7 +71,7 @@ func (c *contest) judge() (judgments map[string]Judgment, best string) {
 			judgments[id] = c.defeat(id, append([]string{c.baseline}, opponents...))
 		case !isUnbeaten:
 			judgments[id] = c.defeat(id, opponents)
-		case j.Reason == ReasonTradeOff:
+		case j.Reason == answer.ReasonTradeOff:
 			j.Gain, j.Loss = c.tradeOff(id, opponents)
 			judgments[id] = j
 		}
@@ -93,7 +94,7 @@ func (c *contest) survivors() []string {
 
 // between returns the comparison of two variants, with the first as its numerator. It is zero for
 // a variant and itself.
-func (c *contest) between(id, other string) analysis.Comparison {
+func (c *contest) between(id, other string) answer.Comparison {
 	if comparison, ok := c.comparisons[pair{id, other}]; ok || id == other {
 		return comparison
 	}
@@ -115,7 +116,7 @@ func (c *contest) isBeaten(id, other string) bool {
 // significantly from it. The other pairs then prove nothing, as in Fisher's protected test: with
 // them, noise would get a second chance to yield a loser.
 func (c *contest) mayAllBeEqual() bool {
-	isSignificant := func(c analysis.Comparison) bool { return c.Ratio.Significant() }
+	isSignificant := func(c answer.Comparison) bool { return c.Ratio.Significant() }
 	differs := func(id string) bool {
 		comparison := c.between(id, c.baseline)
 		return comparison.Significant() || slices.ContainsFunc(comparison.Secondary(), isSignificant)
@@ -141,26 +142,26 @@ func (c *contest) trades(id, other string) bool {
 }
 
 // doubt returns the judgment of a variant that nothing beats. It is to be used unless a rival casts doubt on it.
-func (c *contest) doubt(id string, rivals []string) Judgment {
-	var reason Reason
+func (c *contest) doubt(id string, rivals []string) answer.Judgment {
+	var reason answer.Reason
 	for _, rival := range rivals {
 		comparison := c.between(id, rival)
 		switch {
 		case rival == id:
 		case comparison.Warning != nil:
-			return Judgment{Advice: Undecided, Reason: ReasonNotComparable, Warning: comparison.Warning}
+			return answer.Judgment{Advice: answer.Undecided, Reason: answer.ReasonNotComparable, Warning: comparison.Warning}
 		case comparison.Problem == nil && !comparison.HasEvidence():
-			return undecided(ReasonFewRepetitions)
+			return undecided(answer.ReasonFewRepetitions)
 		case c.trades(id, rival):
-			reason = ReasonTradeOff
+			reason = answer.ReasonTradeOff
 		case c.loses(id, rival), !c.keepsUp(id, rival):
-			reason = cmp.Or(reason, ReasonImprecise)
+			reason = cmp.Or(reason, answer.ReasonImprecise)
 		}
 	}
 	if reason != "" || c.hasUnknownRival {
-		return undecided(cmp.Or(reason, ReasonRivalUnknown))
+		return undecided(cmp.Or(reason, answer.ReasonRivalUnknown))
 	}
-	return Judgment{Advice: Use}
+	return answer.Judgment{Advice: answer.Use}
 }
 
 // keepsUp reports whether a variant is known to be at most the margin behind a rival, as in Hsu's
@@ -175,7 +176,7 @@ func (c *contest) keepsUp(id, rival string) bool {
 		return false
 	case comparison.Verdict == stats.Inconclusive && (id == c.baseline || rival == c.baseline):
 		return false
-	case analysis.Direction(comparison.Metric) == stats.HigherIsBetter:
+	case results.Direction(comparison.Metric) == stats.HigherIsBetter:
 		return comparison.Ratio.Lo >= 1-stats.EquivalenceMargin
 	}
 	return comparison.Ratio.Hi <= 1+stats.EquivalenceMargin
@@ -193,19 +194,19 @@ func (c *contest) leader(ids []string) string {
 }
 
 // defeat returns the judgment of a variant that is beaten. It names the first of the opponents that beats it.
-func (c *contest) defeat(id string, opponents []string) Judgment {
+func (c *contest) defeat(id string, opponents []string) answer.Judgment {
 	winner := opponents[slices.IndexFunc(opponents, func(other string) bool { return c.isBeaten(id, other) })]
 	comparison := c.between(id, winner)
 	metric := comparison.ClearLoss().Metric
 	if id == c.baseline {
 		comparison = c.between(winner, id)
 	}
-	return Judgment{Advice: Avoid, Defeat: comparison.By(metric)}
+	return answer.Judgment{Advice: answer.Avoid, Defeat: comparison.By(metric)}
 }
 
 // tradeOff returns what a variant gains and loses against the first of the candidates that it trades
 // with. It returns nil if any of them differs from it in something that was not measured.
-func (c *contest) tradeOff(id string, candidates []string) (gain, loss *analysis.Comparison) {
+func (c *contest) tradeOff(id string, candidates []string) (gain, loss *answer.Comparison) {
 	i := slices.IndexFunc(candidates, func(other string) bool { return c.trades(id, other) })
 	hidesCost := func(other string) bool { return c.hiddenCosts[pair{id, other}] || c.hiddenCosts[pair{other, id}] }
 	if i < 0 || slices.ContainsFunc(candidates, hidesCost) {

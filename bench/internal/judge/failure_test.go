@@ -6,19 +6,19 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/analysis"
-	"raftlab/bench/internal/judge"
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/warning"
 	"raftlab/bench/internal/testsupport/runtest"
 )
 
 // There is no advice if a follower may not keep up, unless that was an exception.
 func TestFollowerInDoubt(t *testing.T) {
-	kinds := map[int]judge.Kind{1: judge.UseGood, len(runtest.Quiet): judge.Inconclusive}
+	kinds := map[int]answer.Kind{1: answer.UseGood, len(runtest.Quiet): answer.Inconclusive}
 	for affected, want := range kinds {
 		run := runtest.Comparison(runtest.Throughputs{"a=1": runtest.Quiet, "a=2": runtest.Scaled(2, runtest.Quiet)})
 		for _, trial := range runtest.TrialsOf(run, "v02")[:affected] {
-			trial.Warnings.Add(results.WarnFollowerBehind.New("node", 3, "lag", "500 ms"))
+			trial.Warnings.Add(warning.FollowerBehind.New("node", 3, "lag", "500 ms"))
 		}
 		assert.Equal(t, want, runtest.FirstResult(run).Kind)
 	}
@@ -27,13 +27,13 @@ func TestFollowerInDoubt(t *testing.T) {
 // A window can end before a follower has received its snapshot, or has returned from a fault.
 func TestUnfinishedCatchUp(t *testing.T) {
 	for _, tt := range []struct {
-		warning  results.WarningKind
+		warning  warning.Kind
 		censored []string
-		want     judge.Kind
+		want     answer.Kind
 	}{
-		{warning: results.WarnFollowerStalled, want: judge.Inconclusive},
-		{warning: results.WarnNotCaughtUp, censored: []string{results.MetricJoinKeys}, want: judge.Inconclusive},
-		{warning: results.WarnNotCaughtUp, censored: []string{results.MetricCatchUp}, want: judge.UseGood},
+		{warning: warning.FollowerStalled, want: answer.Inconclusive},
+		{warning: warning.NotCaughtUp, censored: []string{results.MetricJoinKeys}, want: answer.Inconclusive},
+		{warning: warning.NotCaughtUp, censored: []string{results.MetricCatchUp}, want: answer.UseGood},
 	} {
 		run := runtest.Comparison(runtest.Throughputs{"a=1": runtest.Quiet, "a=2": runtest.Scaled(2, runtest.Quiet)})
 		for _, trial := range runtest.TrialsOf(run, "v02") {
@@ -50,12 +50,12 @@ func TestOnlyWorkingVariantIsInDoubt(t *testing.T) {
 		run := runtest.Comparison(runtest.Throughputs{"a=1": runtest.Quiet, "a=2": runtest.Quiet, "a=3": runtest.Quiet})
 		for i := range run.Trials {
 			if trial := &run.Trials[i]; trial.Variant == survivor {
-				trial.Warnings.Add(results.WarnFollowerBehind.New())
+				trial.Warnings.Add(warning.FollowerBehind.New())
 			} else {
 				trial.Downgrade(results.OutcomeFailed, "node 3 was behind")
 			}
 		}
-		assert.Equal(t, judge.Inconclusive, runtest.FirstResult(run).Kind, survivor)
+		assert.Equal(t, answer.Inconclusive, runtest.FirstResult(run).Kind, survivor)
 	}
 }
 
@@ -66,8 +66,8 @@ func TestErrorRateExcludesVariant(t *testing.T) {
 		trial.Errors = trial.Operations / 30
 	}
 	result := runtest.FirstResult(run)
-	assert.Equal(t, judge.KeepBaseline, result.Kind)
+	assert.Equal(t, answer.KeepBaseline, result.Kind)
 	require.True(t, result.Comparisons()[0].Fails())
-	assert.Equal(t, analysis.ProblemErrorRate, result.Comparisons()[0].Problem.Kind)
+	assert.Equal(t, answer.ProblemErrorRate, result.Comparisons()[0].Problem.Kind)
 	assert.InDelta(t, 0.032, result.Comparisons()[0].Problem.ErrorRate, 0.001)
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
@@ -23,10 +24,10 @@ func newJudge(a *analysis.Analyzer, g *results.Group) *judge {
 }
 
 // decide compares the variants with the first one that works, and concludes what the group's goal asks for.
-func (j *judge) decide() Result {
+func (j *judge) decide() answer.Result {
 	r := j.newResult()
 	j.markFailures(&r)
-	works := func(v *analysis.Samples) bool { return r.Row(v.Variant.ID).Advice != Failed }
+	works := func(v *analysis.Samples) bool { return r.Row(v.Variant.ID).Advice != answer.Failed }
 	if len(j.working) > 0 && j.group.Baseline != "" {
 		r = j.compareWith(j.working[max(0, slices.IndexFunc(j.working, works))])
 		j.markFailures(&r) // now also against the baseline
@@ -36,11 +37,11 @@ func (j *judge) decide() Result {
 	switch purpose := j.group.Goal.Purpose; {
 	case len(j.working) == 0:
 	case r.Baseline == "":
-		r.Kind = Described
+		r.Kind = answer.Described
 	case len(r.Rows) == 1 && j.working[0].TooShort(j.metric):
-		r.Kind = Inconclusive
+		r.Kind = answer.Inconclusive
 	case len(r.Rows) == 1:
-		r.Kind = SingleVariant
+		r.Kind = answer.SingleVariant
 	case purpose == results.PurposeChoose:
 		j.advise(&r)
 		r.Pair = decidingPair(j.Run, &r)
@@ -49,7 +50,7 @@ func (j *judge) decide() Result {
 	case purpose == results.PurposeSaturate && len(j.working) > 1:
 		j.findSaturation(&r)
 	default:
-		r.Kind = Described
+		r.Kind = answer.Described
 		r.Pair = decidingPair(j.Run, &r)
 		r.Attribution = j.attribute(&r)
 	}
@@ -57,10 +58,10 @@ func (j *judge) decide() Result {
 }
 
 // newResult returns a result whose rows have neither comparisons nor judgments.
-func (j *judge) newResult() Result {
-	r := Result{Kind: NoData, Conditions: j.group.Conditions, Metric: j.metric}
+func (j *judge) newResult() answer.Result {
+	r := answer.Result{Kind: answer.NoData, Conditions: j.group.Conditions, Metric: j.metric}
 	for _, id := range j.group.Variants {
-		r.Rows = append(r.Rows, Row{Variant: id})
+		r.Rows = append(r.Rows, answer.Row{Variant: id})
 		if j.Samples(id).Worked() {
 			r.Measured++
 		}
@@ -69,15 +70,15 @@ func (j *judge) newResult() Result {
 }
 
 // compareWith returns a result whose rows are compared with a variant, which is the best for now.
-func (j *judge) compareWith(baseline *analysis.Samples) Result {
+func (j *judge) compareWith(baseline *analysis.Samples) answer.Result {
 	r := j.newResult()
 	comparisons := j.Compare(j.metric, stats.Confidence, baseline.Variant.ID, j.group.Variants...)
-	r.setComparisons(baseline, comparisons, stats.Confidence)
+	setComparisons(&r, baseline, comparisons, stats.Confidence)
 	return r
 }
 
 // setComparisons gives the rows their comparisons with a baseline, which hold at some confidence level.
-func (r *Result) setComparisons(baseline *analysis.Samples, comparisons []analysis.Comparison, level float64) {
+func setComparisons(r *answer.Result, baseline *analysis.Samples, comparisons []answer.Comparison, level float64) {
 	r.Baseline = baseline.Variant.ID
 	r.Best = r.Baseline
 	r.Repetitions = len(baseline.Values(r.Metric))
@@ -95,7 +96,7 @@ func (r *Result) setComparisons(baseline *analysis.Samples, comparisons []analys
 
 // markFailures judges the variants that cannot handle the load. A variant also fails if it has many more
 // errors than the baseline, or than one of its alternatives.
-func (j *judge) markFailures(r *Result) {
+func (j *judge) markFailures(r *answer.Result) {
 	for i := range r.Rows {
 		v := j.Samples(r.Rows[i].Variant)
 		problem := v.FindProblem(r.Metric, cmp.Or(j.Samples(r.Baseline), v))
@@ -105,16 +106,16 @@ func (j *judge) markFailures(r *Result) {
 				problem = v.FindProblem(r.Metric, other)
 			}
 		}
-		if problem != nil && problem.Kind != analysis.ProblemUnmeasured {
-			r.Rows[i].Judgment = Judgment{Advice: Failed, Problem: problem}
+		if problem != nil && problem.Kind != answer.ProblemUnmeasured {
+			r.Rows[i].Judgment = answer.Judgment{Advice: answer.Failed, Problem: problem}
 		}
 	}
 }
 
 // compareDeclared returns the comparisons of the declared pairs whose baselines work. One that a row has
 // is not estimated again, so that a report has one interval for it.
-func (j *judge) compareDeclared(r *Result) []analysis.Comparison {
-	var declared []analysis.Comparison
+func (j *judge) compareDeclared(r *answer.Result) []answer.Comparison {
+	var declared []answer.Comparison
 	level := stats.PerComparisonConfidence(stats.Confidence, len(j.group.Pairs))
 	for _, p := range j.group.Pairs {
 		switch {
@@ -128,13 +129,32 @@ func (j *judge) compareDeclared(r *Result) []analysis.Comparison {
 }
 
 // attribute explains the difference in the deciding pair, or returns nil.
-func (j *judge) attribute(r *Result) *analysis.Attribution {
+func (j *judge) attribute(r *answer.Result) *answer.Attribution {
 	switch pair := r.Pair; {
-	case pair == nil || !r.hasVerdicts():
+	case pair == nil || !hasVerdicts(r):
 	case pair.Verdict == stats.Better:
 		return analysis.Attribute(pair.Metric, j.Samples(pair.Variant), j.Samples(pair.Baseline))
 	case pair.Verdict == stats.Worse:
 		return analysis.Attribute(pair.Metric, j.Samples(pair.Baseline), j.Samples(pair.Variant))
 	}
 	return nil
+}
+
+// Decide returns the answer to the design of a run.
+func Decide(a *analysis.Analyzer) answer.Answer {
+	var answer answer.Answer
+	for i := range a.Run.Design.Groups {
+		answer.Results = append(answer.Results, newJudge(a, &a.Run.Design.Groups[i]).decide())
+	}
+	answer.Combined = Combine(a.Run, answer.Results)
+	return answer
+}
+
+// hasVerdicts reports whether the comparisons have intervals, and no warning invalidates any of them.
+func hasVerdicts(r *answer.Result) bool {
+	return r.Repetitions >= r.MinRepetitions && r.Warning() == nil
+}
+
+func undecided(reason answer.Reason) answer.Judgment {
+	return answer.Judgment{Advice: answer.Undecided, Reason: reason}
 }

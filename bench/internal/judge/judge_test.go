@@ -10,8 +10,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/judge"
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/warning"
 	"raftlab/bench/internal/testsupport/runtest"
 	"raftlab/internal/testutil"
 )
@@ -20,7 +21,7 @@ import (
 func describeAdvice(run *results.Run) string {
 	result := runtest.FirstResult(run)
 	parts := []string{string(result.Kind) + ":"}
-	add := func(list string, judgments []judge.Row) {
+	add := func(list string, judgments []answer.Row) {
 		for _, j := range judgments {
 			label := list
 			if list == "undecided" {
@@ -29,10 +30,10 @@ func describeAdvice(run *results.Run) string {
 			parts = append(parts, run.Variant(j.Variant).Name+" "+label+",")
 		}
 	}
-	add("good", result.With(judge.Use))
-	add("avoid", result.With(judge.Avoid))
-	add("undecided", result.With(judge.Undecided))
-	add("failed", result.With(judge.Failed))
+	add("good", result.With(answer.Use))
+	add("avoid", result.With(answer.Avoid))
+	add("undecided", result.With(answer.Undecided))
+	add("failed", result.With(answer.Failed))
 	return strings.TrimSuffix(strings.Join(parts, " "), ",")
 }
 
@@ -63,7 +64,7 @@ func TestAdvice(t *testing.T) {
 		return runtest.EditTrials(run, id, func(t *results.Trial) { t.Errors = t.Operations / 30 })
 	}
 	withDoubt := func(id string, run *results.Run) *results.Run {
-		return runtest.EditTrials(run, id, func(t *results.Trial) { t.Warnings.Add(results.WarnFollowerBehind.New()) })
+		return runtest.EditTrials(run, id, func(t *results.Trial) { t.Warnings.Add(warning.FollowerBehind.New()) })
 	}
 	for name, tt := range map[string]struct {
 		run  *results.Run
@@ -180,19 +181,19 @@ func TestAdvice(t *testing.T) {
 func TestDefeat(t *testing.T) {
 	run := runtest.Comparison(runtest.Throughputs{"a=1": times(1), "a=2": times(4), "a=3": times(2)})
 	result := runtest.FirstResult(run)
-	require.Len(t, result.With(judge.Avoid), 2)
-	assert.Contains(t, result.Comparisons(), *result.With(judge.Avoid)[0].Defeat)
-	assert.Equal(t, "v02", result.With(judge.Avoid)[1].Defeat.Baseline)
-	assert.InDelta(t, 0.5, result.With(judge.Avoid)[1].Defeat.Ratio.Center, 1e-9)
+	require.Len(t, result.With(answer.Avoid), 2)
+	assert.Contains(t, result.Comparisons(), *result.With(answer.Avoid)[0].Defeat)
+	assert.Equal(t, "v02", result.With(answer.Avoid)[1].Defeat.Baseline)
+	assert.InDelta(t, 0.5, result.With(answer.Avoid)[1].Defeat.Ratio.Center, 1e-9)
 
 	result = runtest.FirstResult(withSmallLatencies(equalPair(), 1, 10))
-	assert.Equal(t, "small-mean-latency-ns", result.With(judge.Avoid)[0].Defeat.Metric)
+	assert.Equal(t, "small-mean-latency-ns", result.With(answer.Avoid)[0].Defeat.Metric)
 }
 
 // The data choose which two of four variants are compared, so the interval must hold for all six pairs.
 func TestOtherPairsAreCorrectedForAllPairs(t *testing.T) {
 	run := runtest.Comparison(runtest.Throughputs{"a=1": times(1), "a=2": times(4), "a=3": times(2), "a=4": times(3)})
-	evidence := runtest.FirstResult(run).With(judge.Avoid)[1].Defeat
+	evidence := runtest.FirstResult(run).With(answer.Avoid)[1].Defeat
 	require.Equal(t, "v02", evidence.Baseline)
 	assert.InDelta(t, 0.95, math.Pow(evidence.Ratio.Confidence, 6), 1e-9)
 }
@@ -225,10 +226,10 @@ func TestFalseAdviceIsRare(t *testing.T) {
 			wrong := 0
 			for seed := range uint64(runs) {
 				run := runtest.Curve(seed, noise, byName)
-				isBest := func(j judge.Row) bool { return byName[run.Variant(j.Variant).Name] == 1000 }
-				isWorse := func(j judge.Row) bool { return !isBest(j) }
+				isBest := func(j answer.Row) bool { return byName[run.Variant(j.Variant).Name] == 1000 }
+				isWorse := func(j answer.Row) bool { return !isBest(j) }
 				result := runtest.FirstResult(run)
-				if slices.ContainsFunc(result.With(judge.Avoid), isBest) || slices.ContainsFunc(result.With(judge.Use), isWorse) {
+				if slices.ContainsFunc(result.With(answer.Avoid), isBest) || slices.ContainsFunc(result.With(answer.Use), isWorse) {
 					wrong++
 				}
 			}

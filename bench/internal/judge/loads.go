@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/results"
 )
 
@@ -20,11 +20,11 @@ import (
 // Combine ignores the loads that give no advice, such as one that does not exercise the setting. If that
 // leaves one, it returns that result. It returns nil if it leaves none, if the loads have different baselines or
 // one has none that works, or if only some of them are simulated.
-func Combine(run *results.Run, all []Result) *Result {
-	loads := slices.DeleteFunc(slices.Clone(all), func(r Result) bool {
-		return run.Design.GroupOf(r.Rows[0].Variant).Goal.Purpose != results.PurposeChoose || r.Kind == NotExercised
+func Combine(run *results.Run, all []answer.Result) *answer.Result {
+	loads := slices.DeleteFunc(slices.Clone(all), func(r answer.Result) bool {
+		return run.Design.GroupOf(r.Rows[0].Variant).Goal.Purpose != results.PurposeChoose || r.Kind == answer.NotExercised
 	})
-	hasOtherBaseline := func(r Result) bool {
+	hasOtherBaseline := func(r answer.Result) bool {
 		return r.Baseline == "" || !run.IsSameChoice(r.Baseline, loads[0].Baseline)
 	}
 	switch {
@@ -35,7 +35,7 @@ func Combine(run *results.Run, all []Result) *Result {
 	}
 
 	first := &loads[0]
-	combined := &Result{
+	combined := &answer.Result{
 		Conditions:     map[string]string{},
 		Metric:         first.Metric,
 		Baseline:       first.Baseline,
@@ -53,10 +53,10 @@ func Combine(run *results.Run, all []Result) *Result {
 	}
 
 	combined.Best = combined.Baseline
-	if good := VariantsOf(combined.With(Use)); len(good) > 0 {
+	if good := answer.VariantsOf(combined.With(answer.Use)); len(good) > 0 {
 		combined.Best = good[max(0, slices.Index(good, first.Best))]
 	}
-	combined.Kind = combined.kindOfAdvice(run)
+	combined.Kind = kindOfAdvice(combined, run)
 	combined.Pair = decidingPair(run, combined)
 	if pair := combined.Pair; pair != nil {
 		for _, r := range loads {
@@ -68,21 +68,11 @@ func Combine(run *results.Run, all []Result) *Result {
 	return combined
 }
 
-// RowLike is like [Result.Row], but also finds the row of a combined result for a variant of any of its loads.
-func (r *Result) RowLike(run *results.Run, id string) *Row {
-	for i := range r.Rows {
-		if row := &r.Rows[i]; row.Variant == id || r.Loads > 0 && run.IsSameChoice(row.Variant, id) {
-			return row
-		}
-	}
-	return &Row{Variant: id}
-}
-
 // choice holds the rows of the variants that have the same settings, by the index of their load.
-type choice map[int]Row
+type choice map[int]answer.Row
 
 // choicesOf returns the choices of some loads, in the order in which they first occur.
-func choicesOf(run *results.Run, loads []Result) []choice {
+func choicesOf(run *results.Run, loads []answer.Result) []choice {
 	var choices []choice
 	bySettings := map[string]choice{}
 	for i, r := range loads {
@@ -92,7 +82,7 @@ func choicesOf(run *results.Run, loads []Result) []choice {
 				bySettings[settings] = choice{}
 				choices = append(choices, bySettings[settings])
 			}
-			bySettings[settings][i] = r.withLossOfTwin(row)
+			bySettings[settings][i] = withLossOfTwin(&r, row)
 		}
 	}
 	return choices
@@ -100,7 +90,7 @@ func choicesOf(run *results.Run, loads []Result) []choice {
 
 // withLossOfTwin returns a row. If the load cannot tell its variant from one that is to be avoided, it has the
 // judgment of that one, because it would have lost too.
-func (r *Result) withLossOfTwin(row Row) Row {
+func withLossOfTwin(r *answer.Result, row answer.Row) answer.Row {
 	for _, twins := range r.Unexercised {
 		if i := slices.IndexFunc(twins.Variants, r.Avoids); i >= 0 && slices.Contains(twins.Variants, row.Variant) {
 			row.Judgment = r.Row(twins.Variants[i]).Judgment
@@ -110,8 +100,8 @@ func (r *Result) withLossOfTwin(row Row) Row {
 }
 
 // rows returns the rows of a choice in the order of the loads, or only those with some advice.
-func (c choice) rows(advice ...Advice) []Row {
-	var rows []Row
+func (c choice) rows(advice ...answer.Advice) []answer.Row {
+	var rows []answer.Row
 	for _, load := range slices.Sorted(maps.Keys(c)) {
 		if len(advice) == 0 || slices.Contains(advice, c[load].Advice) {
 			rows = append(rows, c[load])
@@ -125,10 +115,10 @@ func (c choice) rows(advice ...Advice) []Row {
 func (c choice) replaces(other choice) bool {
 	for load, its := range other {
 		row, ok := c[load]
-		if !ok || row.Advice == Avoid || row.Advice == Failed || row.Reason == ReasonUnmeasured {
+		if !ok || row.Advice == answer.Avoid || row.Advice == answer.Failed || row.Reason == answer.ReasonUnmeasured {
 			return false
 		}
-		if its.Advice == Avoid && (row.Reason == ReasonNotComparable || row.Reason == ReasonFewRepetitions) {
+		if its.Advice == answer.Avoid && (row.Reason == answer.ReasonNotComparable || row.Reason == answer.ReasonFewRepetitions) {
 			return false
 		}
 	}
@@ -136,10 +126,10 @@ func (c choice) replaces(other choice) bool {
 }
 
 // combine returns the row of one of all choices, for the given number of loads.
-func (c choice) combine(all []choice, loads int) Row {
+func (c choice) combine(all []choice, loads int) answer.Row {
 	rows := c.rows()
-	combined := Row{Variant: rows[0].Variant}
-	var comparisons, gains, losses []analysis.Comparison
+	combined := answer.Row{Variant: rows[0].Variant}
+	var comparisons, gains, losses []answer.Comparison
 	for _, row := range rows {
 		if row.Comparison == nil {
 			continue
@@ -155,20 +145,20 @@ func (c choice) combine(all []choice, loads int) Row {
 	}
 	combined.Comparison = largest(comparisons)
 
-	var defeats []analysis.Comparison
-	for _, row := range c.rows(Avoid) {
+	var defeats []answer.Comparison
+	for _, row := range c.rows(answer.Avoid) {
 		defeats = append(defeats, *row.Defeat)
 	}
-	failures, open := c.rows(Failed), c.rows(Undecided)
-	trades := slices.ContainsFunc(open, func(row Row) bool { return row.Reason == ReasonTradeOff })
+	failures, open := c.rows(answer.Failed), c.rows(answer.Undecided)
+	trades := slices.ContainsFunc(open, func(row answer.Row) bool { return row.Reason == answer.ReasonTradeOff })
 	isReplaceable := slices.ContainsFunc(all, func(other choice) bool { return other.replaces(c) })
 	switch {
 	case len(failures) > 0:
 		combined.Judgment = failures[0].Judgment
 	case len(defeats) > 0 && !trades && (isReplaceable || len(defeats) == len(rows)):
-		combined.Judgment = Judgment{Advice: Avoid, Defeat: largest(defeats)}
+		combined.Judgment = answer.Judgment{Advice: answer.Avoid, Defeat: largest(defeats)}
 	case len(defeats) > 0, trades:
-		combined.Judgment = undecided(ReasonTradeOff)
+		combined.Judgment = undecided(answer.ReasonTradeOff)
 		combined.Defeat = largest(defeats)
 		if len(gains) > 0 && len(losses) > 0 {
 			combined.Gain = largest(gains)
@@ -177,17 +167,17 @@ func (c choice) combine(all []choice, loads int) Row {
 	case len(open) > 0:
 		combined.Judgment = open[0].Judgment
 	case len(rows) < loads:
-		combined.Judgment = undecided(ReasonNotEveryLoad)
+		combined.Judgment = undecided(answer.ReasonNotEveryLoad)
 	default:
-		combined.Advice = Use
+		combined.Advice = answer.Use
 	}
 	return combined
 }
 
 // largest returns the comparison with the largest difference, or nil if there is none.
-func largest(comparisons []analysis.Comparison) *analysis.Comparison {
+func largest(comparisons []answer.Comparison) *answer.Comparison {
 	if len(comparisons) == 0 {
 		return nil
 	}
-	return new(slices.MinFunc(comparisons, analysis.OrderComparisons))
+	return new(slices.MinFunc(comparisons, answer.OrderComparisons))
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/design"
 	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/results"
@@ -102,10 +102,10 @@ func TestTwinsShareTheLossesOfTheirOriginals(t *testing.T) {
 	run := underLoads([]float64{1, 2, 2}, []float64{1, 0.5, 0.5})
 	loads := runtest.Decide(run).Results
 	for i := range loads {
-		loads[i].Unexercised = []analysis.Unexercised{{Variants: loads[i].Variants()[1:]}}
-		loads[i].Rows[2].Judgment = judge.Judgment{Advice: judge.Undecided, Reason: judge.ReasonUnexercised}
+		loads[i].Unexercised = []answer.Unexercised{{Variants: loads[i].Variants()[1:]}}
+		loads[i].Rows[2].Judgment = answer.Judgment{Advice: answer.Undecided, Reason: answer.ReasonUnexercised}
 	}
 	combined := judge.Combine(run, loads)
-	assert.Equal(t, judge.TradeOff, combined.Kind)
-	assert.Empty(t, combined.With(judge.Avoid))
+	assert.Equal(t, answer.TradeOff, combined.Kind)
+	assert.Empty(t, combined.With(answer.Avoid))
 }

@@ -4,20 +4,20 @@ import (
 	"cmp"
 	"slices"
 
-	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/design"
 	"raftlab/bench/internal/results"
 )
 
-// decidingPair returns the value of [Result.Pair] for a result whose rows are complete. It is the only function
+// decidingPair returns the value of [answer.Result.Pair] for a result whose rows are complete. It is the only function
 // that chooses among comparisons. Of those that serve equally well, it prefers one that differs in a single
 // change, so that the difference has a single cause.
-func decidingPair(run *results.Run, r *Result) *analysis.Comparison {
+func decidingPair(run *results.Run, r *answer.Result) *answer.Comparison {
 	candidates := pairCandidates(run, r)
 	if len(candidates) == 0 {
 		return nil
 	}
-	isOneChange := func(c analysis.Comparison) bool {
+	isOneChange := func(c answer.Comparison) bool {
 		group := run.VariantsOf(run.Design.GroupOf(c.Variant))
 		return design.CountChanges(run.Experiment.Axes, group, run.Variant(c.Variant), run.Variant(c.Baseline)) == 1
 	}
@@ -25,22 +25,22 @@ func decidingPair(run *results.Run, r *Result) *analysis.Comparison {
 }
 
 // pairCandidates returns the comparisons that could decide a result, the most telling first.
-func pairCandidates(run *results.Run, r *Result) []analysis.Comparison {
+func pairCandidates(run *results.Run, r *answer.Result) []answer.Comparison {
 	baseline := r.Row(r.Baseline)
-	good := r.With(Use)
+	good := r.With(answer.Use)
 	switch {
-	case r.Kind == Described:
+	case r.Kind == answer.Described:
 		return slices.Clone(r.Declared)
-	case len(good) > 0 && baseline.Advice != Use:
+	case len(good) > 0 && baseline.Advice != answer.Use:
 		return gainsOf(good)
-	case len(good) == 0 && baseline.Advice != Avoid && r.MainTradeOff() != nil:
-		return []analysis.Comparison{*r.MainTradeOff().Gain}
+	case len(good) == 0 && baseline.Advice != answer.Avoid && r.MainTradeOff() != nil:
+		return []answer.Comparison{*r.MainTradeOff().Gain}
 	case baseline.Defeat != nil:
-		return []analysis.Comparison{*baseline.Defeat}
+		return []answer.Comparison{*baseline.Defeat}
 	}
 
 	// No setting beats the baseline. Better hardware then says more about it than a loser does.
-	var hardware, lossesToBaseline, otherLosses, measured []analysis.Comparison
+	var hardware, lossesToBaseline, otherLosses, measured []answer.Comparison
 	rivals := rivalsOf(r)
 	for _, c := range rivals {
 		if gain := c.ClearGain(); gain != nil && run.Variant(c.Variant).ChangesHardware() {
@@ -50,14 +50,14 @@ func pairCandidates(run *results.Run, r *Result) []analysis.Comparison {
 			measured = append(measured, c)
 		}
 	}
-	for _, row := range r.With(Avoid) {
+	for _, row := range r.With(answer.Avoid) {
 		if run.IsSameChoice(row.Defeat.Baseline, r.Baseline) { // a combined result has several loads
 			lossesToBaseline = append(lossesToBaseline, *row.Defeat)
 		} else {
 			otherLosses = append(otherLosses, *row.Defeat)
 		}
 	}
-	for _, candidates := range [][]analysis.Comparison{hardware, lossesToBaseline, otherLosses, measured} {
+	for _, candidates := range [][]answer.Comparison{hardware, lossesToBaseline, otherLosses, measured} {
 		if len(candidates) > 0 {
 			return candidates
 		}
@@ -66,8 +66,8 @@ func pairCandidates(run *results.Run, r *Result) []analysis.Comparison {
 }
 
 // gainsOf compares some variants with the baseline, each by the metric in which it clearly gains, if there is one.
-func gainsOf(rows []Row) []analysis.Comparison {
-	var gains []analysis.Comparison
+func gainsOf(rows []answer.Row) []answer.Comparison {
+	var gains []answer.Comparison
 	for _, row := range rows {
 		c := row.Comparison.OrBestCase()
 		gains = append(gains, *cmp.Or(c.ClearGain(), c))
@@ -77,13 +77,13 @@ func gainsOf(rows []Row) []analysis.Comparison {
 
 // rivalsOf returns the comparisons of the variants that have been tried, from the best to the worst. Those that
 // have no ratio come last.
-func rivalsOf(r *Result) []analysis.Comparison {
-	var rivals []analysis.Comparison
+func rivalsOf(r *answer.Result) []answer.Comparison {
+	var rivals []answer.Comparison
 	for _, c := range r.Comparisons() {
 		if c.Problem == nil || c.Fails() {
 			rivals = append(rivals, *c.OrBestCase())
 		}
 	}
-	slices.SortStableFunc(rivals, func(a, b analysis.Comparison) int { return cmp.Compare(b.Speedup(), a.Speedup()) })
+	slices.SortStableFunc(rivals, func(a, b answer.Comparison) int { return cmp.Compare(b.Speedup(), a.Speedup()) })
 	return rivals
 }

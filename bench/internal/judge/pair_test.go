@@ -6,15 +6,15 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/design"
-	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/testsupport/runtest"
 	"raftlab/kv/setting"
 )
 
 // describePair returns "VARIANT against BASELINE" for the deciding pair of a result, or "".
-func describePair(run *results.Run, result *judge.Result) string {
+func describePair(run *results.Run, result *answer.Result) string {
 	if result.Pair == nil {
 		return ""
 	}

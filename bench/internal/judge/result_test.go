@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"raftlab/bench/internal/judge"
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
@@ -18,7 +18,7 @@ func TestNoiseHidesGain(t *testing.T) {
 		run := runtest.Of(runtest.Throughputs{axis + "=1": {100, 100, 100, 100}, axis + "=2": {100, 150, 300, 600}})
 		run.Variants[0].Baseline = true
 		result := runtest.FirstResult(run)
-		assert.Equal(t, judge.Inconclusive, result.Kind, axis)
+		assert.Equal(t, answer.Inconclusive, result.Kind, axis)
 		assert.Greater(t, result.Pair.MaxPossibleGain(), 1.0, axis)
 	}
 }
@@ -26,18 +26,18 @@ func TestNoiseHidesGain(t *testing.T) {
 // An undecided comparison is no reason to keep the baseline.
 func TestNoAdviceFromWideIntervals(t *testing.T) {
 	ahead := []float64{1070, 990, 1070, 990, 1070, 990} // of Quiet, by [-2%, +8%]
-	for want, runs := range map[judge.Kind][]*results.Run{
-		judge.Inconclusive: {
+	for want, runs := range map[answer.Kind][]*results.Run{
+		answer.Inconclusive: {
 			runtest.Comparison(runtest.Throughputs{"codec=a": runtest.Quiet, "codec=b": runtest.MayGain}),
 			runtest.Comparison(runtest.Throughputs{"codec=a": runtest.Quiet, "codec=b": runtest.MayLose}),
 			runtest.TwoLoads(runtest.Quiet, runtest.MayGain),
 		},
-		judge.UseGood: {
+		answer.UseGood: {
 			runtest.Comparison(runtest.Throughputs{"codec=a": runtest.Quiet, "codec=b": ahead}),
 			runtest.Comparison(runtest.Throughputs{"codec=a": ahead, "codec=b": runtest.Quiet}),
 			runtest.Comparison(runtest.Throughputs{"codec=a": runtest.Quiet, "codec=b": runtest.Quiet}),
 		},
-		judge.LoadSweep: {
+		answer.LoadSweep: {
 			runtest.WithMetric(results.MetricP99, runtest.TwoLoads(runtest.Quiet, runtest.Scaled(0.5, runtest.Quiet))),
 		},
 	} {
@@ -58,7 +58,7 @@ func TestSweepOfValueSizesSaturatesInBytes(t *testing.T) {
 		trial.BytesPerS = trial.OpsPerS * param.ValueSize.In(run.Variant(trial.Variant).Params).Mean()
 	})
 	result := runtest.FirstResult(runtest.WithMetric(results.MetricAuto, run))
-	assert.Equal(t, judge.LoadSweep, result.Kind)
+	assert.Equal(t, answer.LoadSweep, result.Kind)
 	assert.Equal(t, "value-size=4KiB", run.Variant(result.Best).Name)
 }
 
@@ -70,8 +70,8 @@ func TestUnmeasuredVariantIsNotJudged(t *testing.T) {
 		{"b=0": runtest.Quiet, "b=1": nil, "b=2": runtest.Scaled(2, runtest.Quiet)},
 	} {
 		result := runtest.FirstResult(runtest.Comparison(byName))
-		assert.Empty(t, result.With(judge.Use))
-		assert.Empty(t, result.With(judge.Failed))
+		assert.Empty(t, result.With(answer.Use))
+		assert.Empty(t, result.With(answer.Failed))
 		assert.Len(t, result.Unmeasured(), 1)
 		assert.False(t, result.Comparisons()[0].Fails())
 	}
@@ -80,7 +80,7 @@ func TestUnmeasuredVariantIsNotJudged(t *testing.T) {
 func TestMetricWithoutValues(t *testing.T) {
 	run := runtest.Of(runtest.Throughputs{"a=1": {1}})
 	run.Experiment.Metric = results.MetricDowntime
-	assert.Equal(t, judge.NoData, runtest.FirstResult(run).Kind)
+	assert.Equal(t, answer.NoData, runtest.FirstResult(run).Kind)
 }
 
 // The only variant with valid trials wins only after enough repetitions, and only if the others
@@ -96,11 +96,11 @@ func TestOnlyOneVariantHasValidTrials(t *testing.T) {
 		run.Trials = append(run.Trials, valid, invalid)
 
 		result := runtest.FirstResult(run)
-		assert.Equal(t, judge.Inconclusive, result.Kind)
+		assert.Equal(t, answer.Inconclusive, result.Kind)
 		assert.Equal(t, []int{repetition, stats.MinRepetitions}, []int{result.Repetitions, result.MinRepetitions})
 	}
 	runtest.FailVariant(run, "v02", "broken")
-	assert.Equal(t, judge.UseGood, runtest.FirstResult(run).Kind)
+	assert.Equal(t, answer.UseGood, runtest.FirstResult(run).Kind)
 	assert.Equal(t, "v01", runtest.FirstResult(run).Best)
 }
 
@@ -110,13 +110,13 @@ func TestRepetitionsOfResult(t *testing.T) {
 		"x=a": runtest.Quiet, "x=b": runtest.Scaled(1.2, runtest.Quiet[:3]), "x=c": runtest.Quiet,
 	}))
 	assert.Equal(t, 3, result.Repetitions)
-	assert.Equal(t, judge.Inconclusive, result.Kind)
+	assert.Equal(t, answer.Inconclusive, result.Kind)
 }
 
 func TestFirstWorkingVariantReplacesAFailedBaseline(t *testing.T) {
 	run := runtest.Comparison(runtest.Throughputs{"x=a": runtest.Quiet, "x=b": runtest.Quiet, "x=c": runtest.Quiet})
 	result := runtest.FirstResult(runtest.FailVariant(run, "v01", "too large"))
-	assert.Equal(t, judge.UseGood, result.Kind)
+	assert.Equal(t, answer.UseGood, result.Kind)
 	assert.Equal(t, "v02", result.Baseline)
 	assert.Equal(t, "v02", result.Best)
 	assert.Equal(t, "v02", result.Row("v03").Comparison.Baseline)

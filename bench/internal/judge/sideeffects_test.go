@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"raftlab/bench/internal/judge"
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/testsupport/runtest"
 	"raftlab/internal/testutil"
@@ -71,7 +71,7 @@ func TestTailOfOneOperationType(t *testing.T) {
 		t.Response["small"] = results.Latency{Count: 990, MeanNs: 1e6, P99Ns: 5e6}
 	})
 	if assert.Equal(t, "keep: a=1 good, a=2 avoid", describeAdvice(run)) {
-		assert.Equal(t, "small-p99-latency-ns", runtest.FirstResult(run).With(judge.Avoid)[0].Defeat.Metric)
+		assert.Equal(t, "small-p99-latency-ns", runtest.FirstResult(run).With(answer.Avoid)[0].Defeat.Metric)
 	}
 }
 
@@ -111,7 +111,7 @@ func TestNoisyTailsChangeNothing(t *testing.T) {
 			before := runtest.FirstResult(run)
 			after := runtest.FirstResult(runtest.WithTails(run, tails...))
 			assert.Equal(t, before.Comparisons()[0].Ratio, after.Comparisons()[0].Ratio)
-			if len(after.With(judge.Use)) != len(before.With(judge.Use)) {
+			if len(after.With(answer.Use)) != len(before.With(answer.Use)) {
 				changed++
 			}
 		}

@@ -4,14 +4,14 @@ import (
 	"cmp"
 	"slices"
 
-	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/answer"
 )
 
 // separateTwins returns the first of any variants that the load cannot tell apart, so that no advice
 // rests on the noise between them. It leaves the others undecided, and describes them in the result.
-func (j *judge) separateTwins(r *Result, ids []string) (distinct []string) {
+func (j *judge) separateTwins(r *answer.Result, ids []string) (distinct []string) {
 	for _, id := range ids {
-		var u *analysis.Unexercised
+		var u *answer.Unexercised
 		for _, earlier := range distinct {
 			u = cmp.Or(u, j.Unexercised(earlier, id))
 		}
@@ -19,14 +19,14 @@ func (j *judge) separateTwins(r *Result, ids []string) (distinct []string) {
 			distinct = append(distinct, id)
 			continue
 		}
-		r.Row(id).Judgment = undecided(ReasonUnexercised)
-		r.addUnexercised(u)
+		r.Row(id).Judgment = undecided(answer.ReasonUnexercised)
+		addUnexercised(r, u)
 	}
 	return distinct
 }
 
 // addUnexercised adds a twin to the entry of its variant and setting.
-func (r *Result) addUnexercised(u *analysis.Unexercised) {
+func addUnexercised(r *answer.Result, u *answer.Unexercised) {
 	for i := range r.Unexercised {
 		entry := &r.Unexercised[i]
 		if entry.Variants[0] == u.Variants[0] && entry.Setting == u.Setting && entry.IsTooSmall == u.IsTooSmall {
@@ -39,7 +39,7 @@ func (r *Result) addUnexercised(u *analysis.Unexercised) {
 
 // findLargeEnough marks the entries of Result.Unexercised that consist of the largest values of
 // their setting, if a smaller value was tried and no variant beats them.
-func (j *judge) findLargeEnough(r *Result) {
+func (j *judge) findLargeEnough(r *answer.Result) {
 	for i := range r.Unexercised {
 		u := &r.Unexercised[i]
 		ascending := j.VariantsAlong(u.Setting, u.Variants[0])

@@ -7,8 +7,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/experiment"
-	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/tables"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/warning"
 	"raftlab/bench/internal/testsupport/runtest"
 	"raftlab/internal/testutil"
 )
@@ -71,7 +72,7 @@ func TestUtilizationIsThatOfTheCatchUp(t *testing.T) {
 		"nic-bandwidth: 10Mbit/s, events: reconnect at 1s": "nic of node 1",
 	}, "link-bandwidth: 10Mbit/s, events: join at 1s") {
 		summary := runtest.Summarize(simulateEvents(t, data+fixed, "", true))
-		utilization := report.Resources(&summary.Variants[0]).Items[0]
+		utilization := tables.Resources(&summary.Variants[0]).Items[0]
 		assert.Regexp(t, "^"+want+" ([7-9].|100)% during the catch-up$", utilization.Value)
 	}
 }
@@ -97,7 +98,7 @@ func TestFailedAndLateEventsCount(t *testing.T) {
 	}) {
 		const fixed = "link-delay: 20ms, storage: wal, disk-delay: 20ms, rate: 10, arrivals: even, keys: 10, events: "
 		warnings := runtest.Summarize(simulateEvents(t, fixed+tt.events, "", true)).Warnings
-		assert.Equal(t, tt.want != "", warnings.Has(results.WarnEventsFailed), tt.events)
+		assert.Equal(t, tt.want != "", warnings.Has(warning.EventsFailed), tt.events)
 		assert.Contains(t, warnings.String(), tt.want)
 	}
 }

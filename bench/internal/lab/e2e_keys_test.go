@@ -22,6 +22,7 @@ import (
 	"raftlab/bench/internal/lab"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/warning"
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/testsupport/clustertest"
 	"raftlab/bench/target"
@@ -208,7 +209,7 @@ func TestKeysAreDeleted(t *testing.T) {
 			})
 			interrupt()
 			assert.Equal(t, interrupted, err != nil, "%v", err)
-			assert.False(t, run.Warnings.Has(results.WarnKeysLeft))
+			assert.False(t, run.Warnings.Has(warning.KeysLeft))
 			assert.EqualValues(t, 100, store.State().Keys)
 			assert.GreaterOrEqual(t, store.State().Revision, before+200, "nothing was written")
 		}
@@ -230,7 +231,7 @@ func TestKeysAreDeletedLater(t *testing.T) {
 		assert.Len(t, store.arrivals["put"], 1)
 		assert.Equal(t, left, len(store.values) > 0)
 
-		isOther := func(w results.Warning) bool { return w.Kind != results.WarnKeysLeft }
+		isOther := func(w warning.Warning) bool { return w.Kind != warning.KeysLeft }
 		warnings := slices.DeleteFunc(run.Warnings, isOther).Strings()
 		if !left {
 			assert.Empty(t, warnings)

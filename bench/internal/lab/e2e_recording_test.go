@@ -13,6 +13,7 @@ import (
 
 	"raftlab/bench/internal/recording"
 	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/page"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study/all"
 	"raftlab/internal/simnet"
@@ -67,15 +68,15 @@ func TestRecordingMatchesArithmetic(t *testing.T) {
 	}
 
 	var text strings.Builder
-	require.NoError(t, report.Digest(r).WriteText(&text))
+	require.NoError(t, page.Digest(r).WriteText(&text))
 	assert.Regexp(t, `\nMessages +1 write per append, in 5 chunks\n`, text.String())
 
 	file := filepath.Join(r.Dir, r.RecordedTrial("v01").Recording)
 	require.NoError(t, os.Truncate(file, 100))
 	assert.Nil(t, r.Recording("v01"))
-	assert.NoError(t, r.Save(), "with a damaged recording")
+	assert.NoError(t, page.Save(r), "with a damaged recording")
 	require.NoError(t, os.Remove(file))
-	assert.NoError(t, r.Save(), "without the recording")
+	assert.NoError(t, page.Save(r), "without the recording")
 }
 
 func TestRecordingShowsAFailoverAndARestart(t *testing.T) {

@@ -18,6 +18,7 @@ import (
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/warning"
 	"raftlab/bench/internal/testsupport/fakestore"
 	"raftlab/bench/target"
 	"raftlab/internal/testutil"
@@ -242,5 +243,5 @@ func TestOverloadIsMeasured(t *testing.T) {
 	require.Equal(t, results.OutcomeOK, trial.Outcome, trial.Problem)
 	assert.True(t, trial.Overloaded)
 	assert.Zero(t, trial.Failed())
-	assert.False(t, trial.Warnings.Has(results.WarnBacklog))
+	assert.False(t, trial.Warnings.Has(warning.Backlog))
 }

@@ -22,6 +22,7 @@ import (
 	"raftlab/bench/internal/lab"
 	"raftlab/bench/internal/lab/generator"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/rundir"
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/testsupport/fakestore"
@@ -94,7 +95,7 @@ func executeSource(t *testing.T, source string, change func(*options)) (*results
 	o.run.ID = "test"
 	o.run.Seed = 1
 	o.run.Environment = generator.Environment(process.Build{})
-	o.Dir, err = results.CreateRunDir(filepath.Join(t.TempDir(), "run"))
+	o.Dir, err = rundir.Create(filepath.Join(t.TempDir(), "run"))
 	require.NoError(t, err)
 	if change != nil {
 		change(o)

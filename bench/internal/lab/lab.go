@@ -13,6 +13,7 @@ import (
 	"raftlab/bench/internal/lab/testbed"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/warning"
 	"raftlab/internal/process"
 )
 
@@ -77,15 +78,15 @@ func New(cfg Config, planner *Planner, run *results.Run, notify func(message str
 		inRealTime:     func(fn func()) { fn() },
 	}
 	if len(cfg.Endpoints) > 0 {
-		l.notes.warn(results.WarnExternalCluster.New())
+		l.notes.warn(warning.ExternalCluster.New())
 		run.KeyPrefix = l.store.Prefix()
 		l.store.Announce()
 	}
 	if kind := process.Profiling(); kind != "" {
-		l.notes.warn(results.WarnSelfProfile.New("profile", kind))
+		l.notes.warn(warning.SelfProfile.New("profile", kind))
 	}
 	if cfg.Pods != nil && cfg.Pods.Colocated() {
-		l.notes.warn(results.WarnColocated.New("hosts", cfg.Pods.NumHosts(), "pods", cfg.Pods.NumPods()))
+		l.notes.warn(warning.Colocated.New("hosts", cfg.Pods.NumHosts(), "pods", cfg.Pods.NumPods()))
 	}
 	l.cpuAtStart = readCPUTimes()
 	return l

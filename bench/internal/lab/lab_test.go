@@ -15,6 +15,7 @@ import (
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/lab/testbed"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/rundir"
 	"raftlab/bench/internal/testsupport/fakestore"
 	"raftlab/bench/target"
 )
@@ -45,7 +46,7 @@ func newTestLab(t *testing.T, source string, s target.System) *Lab {
 	e.Measure.FixDuration(e.Measure.Duration)
 	m, err := experiment.Expand(e)
 	require.NoError(t, err)
-	dir, err := results.CreateRunDir(filepath.Join(t.TempDir(), "run"))
+	dir, err := rundir.Create(filepath.Join(t.TempDir(), "run"))
 	require.NoError(t, err)
 	t.Cleanup(dir.Close)
 	return New(Config{Site: testbed.Site{Dir: dir}}, NewPlanner(e, m, 0), &results.Run{}, func(string) {})

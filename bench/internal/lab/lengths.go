@@ -7,6 +7,7 @@ import (
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/warning"
 )
 
 const (
@@ -103,20 +104,20 @@ func (t *trial) adoptLengths(cfg *load.Config) {
 
 // checkWindow warns if the window of a healthy closed loop was too short for its operations. A time
 // slice never is, and neither is the window of a target that was fast in its warm-up and then stalled.
-func (t *trial) checkWindow(rec *load.Recording) (w results.Warning, applies bool) {
+func (t *trial) checkWindow(rec *load.Recording) (w warning.Warning, applies bool) {
 	cfg := &rec.Config
 	isWhole := len(t.batch.Jobs) == 1 && !rec.Interrupted
 	isHealthy := rec.Errors+rec.Unfinished == 0 && len(t.variant.Settings.Events) == 0
 	needed := float64(minWindowLatencies * cfg.Clients) // each client completes one operation per latency
 	wasFast := float64(rec.WarmupOperations)*cfg.Duration.Seconds() > needed*cfg.Warmup.Seconds()
 	if cfg.Rate > 0 || !isWhole || !isHealthy || wasFast || float64(rec.Operations) >= needed {
-		return results.Warning{}, false
+		return warning.Warning{}, false
 	}
 	latency := max(time.Duration(rec.ResponseAll().ValueAtPercentile(50)), slices.Max(rec.MaxOverrun[:]))
-	w = results.WarnShortWindow.New("latencies", minWindowLatencies)
+	w = warning.ShortWindow.New("latencies", minWindowLatencies)
 	if cfg.ThinkTime > 0 && cfg.Duration >= minWindowLatencies*latency { // the pauses explain the low count
 		if rec.Operations > 0 {
-			return results.Warning{}, false
+			return warning.Warning{}, false
 		}
 		w.Values["pause"] = cfg.ThinkTime.String()
 	}
@@ -125,13 +126,13 @@ func (t *trial) checkWindow(rec *load.Recording) (w results.Warning, applies boo
 }
 
 // shortfallWarning words what a load lacked when its budget ran out.
-func shortfallWarning(rec *load.Recording) results.Warning {
+func shortfallWarning(rec *load.Recording) warning.Warning {
 	s := rec.Shortfall
 	phase, flag, length := "window", "--duration", rec.Window()
 	if s.InWarmup {
 		phase, flag, length = "warm-up", "--warmup", rec.Config.Warmup
 	}
-	w := results.WarnBudgetSpent.New("phase", phase, "flag", flag, "needed", s.Needed, "name", s.Name)
+	w := warning.BudgetSpent.New("phase", phase, "flag", flag, "needed", s.Needed, "name", s.Name)
 	w.Estimate.Center = length.Seconds() * float64(s.Needed) / float64(max(1, s.Count))
 	return w
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/prometheus/procfs"
 
 	"raftlab/bench/internal/humanize"
-	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/warning"
 )
 
 // A run warns that the machine was noisy if it exceeds one of these fractions of its CPU time.
@@ -35,19 +35,19 @@ func auditMachine(notes notebook, start cpuTimes, isExternal bool) {
 
 // audit returns warnings about background load on the machine. If the cluster is external, other
 // programs are not reported, because they may be the cluster itself.
-func (t cpuTimes) audit(isExternal bool) results.Warnings {
-	var warnings results.Warnings
+func (t cpuTimes) audit(isExternal bool) warning.List {
+	var warnings warning.List
 	if fraction := t.stolen / t.total; fraction > maxStealFraction {
-		warnings.Add(withShare(results.WarnSteal.New("share", fmt.Sprintf("%.1f%%", 100*fraction)), fraction))
+		warnings.Add(withShare(warning.Steal.New("share", fmt.Sprintf("%.1f%%", 100*fraction)), fraction))
 	}
 	if fraction := (t.programs - t.own) / t.total; fraction > maxBackgroundCPUFraction && !isExternal {
-		warnings.Add(withShare(results.WarnBusyMachine.New("share", humanize.Percent(fraction)), fraction))
+		warnings.Add(withShare(warning.BusyMachine.New("share", humanize.Percent(fraction)), fraction))
 	}
 	return warnings
 }
 
 // withShare records a fraction of the CPU time with a warning, so that the analysis can weigh it.
-func withShare(w results.Warning, fraction float64) results.Warning {
+func withShare(w warning.Warning, fraction float64) warning.Warning {
 	w.Estimate.Center = fraction
 	return w
 }

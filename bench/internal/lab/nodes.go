@@ -17,6 +17,7 @@ import (
 	"raftlab/bench/internal/lab/testbed"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/warning"
 )
 
 // This file watches the nodes for the failures that a trial's clients cannot see or explain.
@@ -113,7 +114,7 @@ func (t *trial) checkNodes(ctx context.Context, m *measurement) error {
 	t.result.Warnings.Add(warnings...)
 	for _, err := range errs {
 		if err.Kind == results.LimitFollowerStalls && transfer > maxSnapshotTime {
-			t.result.Warnings.Add(results.WarnFollowerStalled.New("error", err))
+			t.result.Warnings.Add(warning.FollowerStalled.New("error", err))
 			continue
 		}
 		t.fail(load.Permanent(err))
@@ -177,7 +178,7 @@ func (t *trial) keepOutput() {
 			return err
 		})
 		if err != nil {
-			t.notes.warn(results.WarnOutputNotSaved.New("error", err))
+			t.notes.warn(warning.OutputNotSaved.New("error", err))
 			return
 		}
 		r.Logs = append(r.Logs, name)

@@ -12,6 +12,7 @@ import (
 	"raftlab/bench/internal/lab/testbed"
 	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/warning"
 	"raftlab/bench/internal/subprocess"
 	"raftlab/kv/setting"
 )
@@ -19,7 +20,7 @@ import (
 // notebook writes the conditions of the measurements into the record of the run.
 type notebook struct{ run *results.Run }
 
-func (n notebook) warn(warnings ...results.Warning) { n.run.Warnings.Add(warnings...) }
+func (n notebook) warn(warnings ...warning.Warning) { n.run.Warnings.Add(warnings...) }
 
 // describeServers records what a trial's servers have turned out to be, and corrects its variant
 // where they differ from it.
@@ -30,7 +31,7 @@ func (n notebook) describeServers(v *experiment.Variant, bed *testbed.Testbed) {
 	v.Settings.Cluster.Nodes = len(bed.Nodes.Nodes())
 
 	for _, note := range bed.Nodes.Notes() {
-		n.warn(results.WarnTargetNote.New("note", note))
+		n.warn(warning.TargetNote.New("note", note))
 	}
 	hasProcess := func(node *cluster.Node) bool { return node.PID != 0 }
 	if slices.ContainsFunc(bed.Nodes.Nodes(), hasProcess) {
@@ -64,7 +65,7 @@ func (n notebook) recordDefaults(ctx context.Context, v *experiment.Variant, bed
 func (n notebook) recordEnvironment(v *experiment.Variant) {
 	n.run.Variant(v.ID).ServerEnv = slices.Sorted(slices.Values(subprocess.MinimalEnv()))
 	if withheld := subprocess.WithheldEnv(); len(withheld) > 0 {
-		n.warn(results.WarnEnvWithheld.New("variables", strings.Join(withheld, " "),
+		n.warn(warning.EnvWithheld.New("variables", strings.Join(withheld, " "),
 			"flags", equivalentFlags(&v.Settings, withheld)))
 	}
 }

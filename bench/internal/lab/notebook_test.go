@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/experiment"
-	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/warning"
 	"raftlab/bench/internal/testsupport/fakestore"
 )
 
@@ -31,7 +31,7 @@ func TestWithheldVariablesBecomeFlags(t *testing.T) {
 		s, err := experiment.DefaultSettings(targets).With(
 			experiment.Field{Key: "target", Value: test.target}, experiment.Field{Key: "topology", Value: "multi-process"})
 		require.NoError(t, err)
-		w := results.WarnEnvWithheld.New("variables", test.variables,
+		w := warning.EnvWithheld.New("variables", test.variables,
 			"flags", equivalentFlags(&s, strings.Fields(test.variables)))
 		assert.Equal(t, w.Fact()+test.remedy, w.String())
 	}

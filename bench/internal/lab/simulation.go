@@ -15,6 +15,7 @@ import (
 
 	"raftlab/bench/internal/lab/bubble"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/rundir"
 )
 
 // Each simulated trial uses one core. So while the lab waits for one, it already runs those of Batch.Next, up
@@ -22,7 +23,7 @@ import (
 
 // simulation is a simulated trial that has been started.
 type simulation struct {
-	dir  *results.TempDir // receives its files
+	dir  *rundir.TempDir // receives its files
 	kill func()
 	done chan struct{} // closed once the child has exited
 
@@ -273,7 +274,7 @@ func (l *Lab) saveStacks(err error) error {
 }
 
 // copyFiles copies a tree of files into the run directory, which keeps the error of any single one.
-func copyFiles(dir *results.RunDir, files fs.FS) error {
+func copyFiles(dir *rundir.Dir, files fs.FS) error {
 	return fs.WalkDir(files, ".", func(name string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
 			return err

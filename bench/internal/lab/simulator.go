@@ -9,6 +9,8 @@ import (
 	"raftlab/bench/internal/lab/bubble"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/rundir"
+	"raftlab/bench/internal/results/warning"
 	"raftlab/kv/setting"
 	"raftlab/transport"
 )
@@ -54,7 +56,7 @@ type simulatorMessage struct {
 // simulatorResult is what a trial has left in the child's lab.
 type simulatorResult struct {
 	Trials           []results.Trial // at most one
-	Warnings         results.Warnings
+	Warnings         warning.List
 	Lengths          lengths
 	PermanentFailure string
 	Error            string // why the run cannot continue
@@ -90,7 +92,7 @@ func (r *simulatorRequest) measure(ctx context.Context, host *bubble.Host[simula
 	}
 
 	cfg := Config{Verify: r.Verify, tracker: progress}
-	cfg.Dir = &results.RunDir{Path: r.Dir}
+	cfg.Dir = &rundir.Dir{Path: r.Dir}
 	if c := &job.Variant.Settings.Cluster; c.HasCPUs() {
 		cfg.Meter = host.StartMeter(c.Nodes)
 	}

@@ -9,13 +9,13 @@ import (
 
 	"raftlab/bench/internal/lab/generator"
 	"raftlab/bench/internal/lab/testbed"
-	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/rundir"
 )
 
 // A task that follows the window, such as the read-back, must not wait for nodes that were killed.
 func TestTasksUseTheRunningNodes(t *testing.T) {
 	trial := newTestTrial(newTestPlanner(t, "fixed: {topology: in-process, tick: 10ms}"), 0, 1)
-	dir, err := results.CreateRunDir(filepath.Join(t.TempDir(), "run"))
+	dir, err := rundir.Create(filepath.Join(t.TempDir(), "run"))
 	require.NoError(t, err)
 	defer dir.Close()
 	bed, err := testbed.Start(t.Context(), &testbed.Site{Dir: dir}, testbed.Spec{Settings: &trial.variant.Settings})

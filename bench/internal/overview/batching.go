@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report"
@@ -86,7 +86,7 @@ func presentAppendSizes(c comparison) finding {
 			`but can raise p99 by half. To measure it, use "raftbench run batching".`,
 	}
 	// The variants are in ascending order, so larger appends win if those to avoid come first.
-	n := slices.IndexFunc(c.variants, func(v *analysis.VariantSummary) bool { return !c.avoids(v) })
+	n := slices.IndexFunc(c.variants, func(v *answer.VariantSummary) bool { return !c.avoids(v) })
 	if n > 0 && c.recommendsDefault() && !slices.ContainsFunc(c.variants[n:], c.avoids) {
 		f.advice = fmt.Sprintf("Keep the default's large, pipelined appends. Sent one at a time, appends of %s "+
 			"cannot keep up with %s, because each append waits for an fsync.",
@@ -97,7 +97,7 @@ func presentAppendSizes(c comparison) finding {
 
 // describeAppends gives the measured length of a variant's appends, as in "16 entries". The default packs
 // many puts into an entry, so it is described by its limit.
-func describeAppends(v *analysis.VariantSummary) string {
+func describeAppends(v *answer.VariantSummary) string {
 	if v.Variant.Baseline {
 		return "up to " + v.Variant.ValueOf(param.AppendSize.Name) + " (default)"
 	}

@@ -9,7 +9,10 @@ import (
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
+	"raftlab/bench/internal/report/page"
+	"raftlab/bench/internal/report/profiles"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/rundir"
 	"raftlab/internal/printable"
 )
 
@@ -45,7 +48,7 @@ func partChecks(r *report.Report, shown map[string]bool) doc.Section {
 
 // briefChecks has what concerns all parts, and says where to find more.
 func briefChecks(o *Overview) doc.Section {
-	return doc.Section{ID: report.ChecksID, Blocks: []doc.Block{
+	return doc.Section{ID: page.ChecksID, Blocks: []doc.Block{
 		doc.Note{Severity: doc.Warning, Items: missingParts(o)},
 		doc.Note{Severity: doc.Passed, Text: strings.TrimSuffix(readBackCheck(o.Reports()), ".")},
 		doc.Commands{Items: paths(o)},
@@ -57,12 +60,12 @@ func briefChecks(o *Overview) doc.Section {
 func fullChecks(o *Overview) doc.Section {
 	reports := o.Reports()
 	machine := doc.Properties{Layout: doc.Definitions, Items: report.Machine(reports[0].Run.Environment)}
-	return doc.Section{ID: report.ChecksID, Title: "Checks", Blocks: []doc.Block{
+	return doc.Section{ID: page.ChecksID, Title: "Checks", Blocks: []doc.Block{
 		doc.Paragraph{Text: readBackCheck(reports)},
-		report.Warnings(warnings(reports, true)),
+		page.Warnings(warnings(reports, true)),
 		noiseLine(o),
-		report.PassedChecks(controlChecks(reports)),
-		report.Glossary(),
+		page.PassedChecks(controlChecks(reports)),
+		page.Glossary(),
 		doc.Fold{Title: "Machine and build", Blocks: []doc.Block{machine}},
 	}}
 }
@@ -109,7 +112,7 @@ func missingParts(o *Overview) []string {
 func controlChecks(reports []*report.Report) []string {
 	var texts []string
 	for _, r := range reports {
-		if check := report.ControlCheck(&r.Summary); check != "" {
+		if check := page.ControlCheck(&r.Summary); check != "" {
 			texts = append(texts, r.Run.Experiment.Name+": "+check)
 		}
 	}
@@ -155,20 +158,20 @@ func readBackCheck(reports []*report.Report) string {
 		}
 		trials = append(trials, r.Run.Trials...)
 	}
-	return report.ReadBackCheck(trials)
+	return page.ReadBackCheck(trials)
 }
 
 // paths says where the HTML report is, and how to open the leader's CPU profile.
 func paths(o *Overview) []doc.Command {
 	var paths []doc.Command
-	dir := results.ShortPath(o.Dir)
-	if _, err := os.Stat(filepath.Join(dir, report.HTMLFile)); err == nil { // an overview that was killed has no page
-		paths = append(paths, doc.Command{Purpose: "Report", Line: printable.ShellQuote(filepath.Join(dir, report.HTMLFile))})
+	dir := rundir.ShortPath(o.Dir)
+	if _, err := os.Stat(filepath.Join(dir, page.HTMLFile)); err == nil { // an overview that was killed has no page
+		paths = append(paths, doc.Command{Purpose: "Report", Line: printable.ShellQuote(filepath.Join(dir, page.HTMLFile))})
 	}
-	if r := o.Runs[ThroughputID]; r != nil && r.LeaderProfileDir() != "" {
-		profile := filepath.Join(r.LeaderProfileDir(), results.CPUProfileFile)
+	if r := o.Runs[ThroughputID]; r != nil && profiles.LeaderDir(r) != "" {
+		profile := filepath.Join(profiles.LeaderDir(r), results.CPUProfileFile)
 		if below, err := filepath.Rel(o.Dir, profile); err == nil {
-			line := report.PprofViewer + " " + printable.ShellQuote(filepath.Join(dir, below))
+			line := profiles.PprofViewer + " " + printable.ShellQuote(filepath.Join(dir, below))
 			paths = append(paths, doc.Command{Purpose: "Profile", Line: line})
 		}
 	}

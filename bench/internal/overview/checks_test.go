@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"raftlab/bench/internal/request"
-	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/warning"
 )
 
 // Noise in any number of parts gets one line, whose command repeats them with the user's settings.
@@ -20,10 +20,10 @@ func TestNoiseGetsOneLine(t *testing.T) {
 	quiet := o.Digest().Text()
 	assert.NotContains(t, quiet, "Noise may")
 
-	short := results.WarnShortWindow.New()
+	short := warning.ShortWindow.New()
 	short.Estimate.Center = 3
-	o.Runs[ThroughputID].Summary.Warnings.Add(results.WarnBusyMachine.New())
-	o.Runs[ChunkSizeID].Summary.Warnings.Add(results.WarnControlInconclusive.New(), short)
+	o.Runs[ThroughputID].Summary.Warnings.Add(warning.BusyMachine.New())
+	o.Runs[ChunkSizeID].Summary.Warnings.Add(warning.ControlInconclusive.New(), short)
 	const command = "bin/raftbench run throughput --tls on --repetitions 24; " +
 		"bin/raftbench run chunk-size-short --tls on --duration 3s --repetitions 12"
 	const line = `Noise may affect "Throughput and latency" and "Chunk size". To measure again:  ` + command

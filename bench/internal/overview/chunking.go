@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report"
@@ -89,7 +89,7 @@ func chunkingTable(r *report.Report) doc.Table {
 }
 
 // describeOutcome says what became of a variant's load. It returns "" if the variant has no trial.
-func describeOutcome(v *analysis.VariantSummary) string {
+func describeOutcome(v *answer.VariantSummary) string {
 	switch {
 	case v.Limit != nil:
 		return phrase.Limit(v.Limit, 1)
@@ -109,7 +109,7 @@ func describeOutcome(v *analysis.VariantSummary) string {
 
 // describeRemedy gives the rule for append-size, if the load of a stalled variant has worked with it. It
 // returns "" otherwise, or if the variant has not stalled.
-func describeRemedy(r *report.Report, v *analysis.VariantSummary) string {
+func describeRemedy(r *report.Report, v *answer.VariantSummary) string {
 	if v.Limit == nil || v.Limit.Kind != results.LimitStalls {
 		return ""
 	}

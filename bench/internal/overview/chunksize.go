@@ -6,8 +6,8 @@ import (
 
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/param"
-	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc/chart"
+	"raftlab/bench/internal/report/plot"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 	"raftlab/kv/setting"
@@ -63,7 +63,7 @@ func chunkSizeChart(c comparison) *chart.Chart {
 		return nil
 	}
 	curve := &c.Summary.Curves[0]
-	plot := report.PrimaryCurveChart(c.Report, curve)
+	plot := plot.Curve(c.Report, curve)
 	if plot == nil {
 		return nil
 	}

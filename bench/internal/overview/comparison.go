@@ -4,15 +4,16 @@ import (
 	"cmp"
 	"slices"
 
-	"raftlab/bench/internal/analysis"
-	"raftlab/bench/internal/judge"
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/advice"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/doc/chart"
+	"raftlab/bench/internal/report/findings"
 	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/report/tables"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/study/compare"
 )
 
 // This file has what the parts share that compare some variants. They word the advice of the
@@ -21,9 +22,9 @@ import (
 // comparison is one result of such a run.
 type comparison struct {
 	*report.Report
-	result   *judge.Result
-	baseline *analysis.VariantSummary
-	variants []*analysis.VariantSummary // those that worked, in the order of the experiment
+	result   *answer.Result
+	baseline *answer.VariantSummary
+	variants []*answer.VariantSummary // those that worked, in the order of the experiment
 }
 
 // comparisonsOf returns the results of a run in which any variant worked.
@@ -31,7 +32,7 @@ func comparisonsOf(r *report.Report) []comparison {
 	var all []comparison
 	for i := range r.Answer.Results {
 		result := &r.Answer.Results[i]
-		variants := slices.DeleteFunc(report.WorkingVariants(r), func(v *analysis.VariantSummary) bool {
+		variants := slices.DeleteFunc(report.WorkingVariants(r), func(v *answer.VariantSummary) bool {
 			return !slices.Contains(result.Variants(), v.Variant.ID)
 		})
 		if len(variants) > 0 {
@@ -57,17 +58,17 @@ func comparing(present func(comparison) finding) func(*report.Report) finding {
 }
 
 // with returns the variants that have the given value of a setting.
-func (c comparison) with(f param.Field) []*analysis.VariantSummary {
-	return slices.DeleteFunc(slices.Clone(c.variants), func(v *analysis.VariantSummary) bool { return !v.Variant.Has(f) })
+func (c comparison) with(f param.Field) []*answer.VariantSummary {
+	return slices.DeleteFunc(slices.Clone(c.variants), func(v *answer.VariantSummary) bool { return !v.Variant.Has(f) })
 }
 
-func (c comparison) avoids(v *analysis.VariantSummary) bool {
+func (c comparison) avoids(v *answer.VariantSummary) bool {
 	return c.result.Avoids(v.Variant.ID)
 }
 
 // avoidsAll reports whether there are any variants, and the advice is against each of them.
-func (c comparison) avoidsAll(variants []*analysis.VariantSummary) bool {
-	isSpared := func(v *analysis.VariantSummary) bool { return !c.avoids(v) }
+func (c comparison) avoidsAll(variants []*answer.VariantSummary) bool {
+	isSpared := func(v *answer.VariantSummary) bool { return !c.avoids(v) }
 	return len(variants) > 0 && !slices.ContainsFunc(variants, isSpared)
 }
 
@@ -80,13 +81,13 @@ func (c comparison) recommendsDefault() bool {
 // run's own report without the figures that the table has.
 func (c comparison) advice() string {
 	switch c.result.Kind {
-	case judge.UseGood, judge.KeepBaseline, judge.AvoidLosers:
-		return phrase.Join(" ", c.Recommend(c.result)+".", c.DescribeUndecided(c.result),
-			c.StateEvidenceBeyondTable(c.result))
-	case judge.Inconclusive:
-		return "Inconclusive: " + c.WhyUndecided(c.result) + "."
+	case answer.UseGood, answer.KeepBaseline, answer.AvoidLosers:
+		return phrase.Join(" ", advice.Recommend(c.Report, c.result)+".", advice.DescribeUndecided(c.Report, c.result),
+			advice.StateEvidenceBeyondTable(c.Report, c.result))
+	case answer.Inconclusive:
+		return "Inconclusive: " + advice.WhyUndecided(c.Report, c.result) + "."
 	default:
-		return phrase.Join(" ", compare.Conclude(c.Report, c.result), c.ExplainUnexercised(c.result))
+		return phrase.Join(" ", findings.Conclude(c.Report, c.result), advice.ExplainUnexercised(c.Report, c.result))
 	}
 }
 
@@ -105,7 +106,7 @@ func (c comparison) latency() tableColumn {
 
 // table has a row for each variant, with its primary metric, a bar, its change, and some further metrics.
 func (c comparison) table(
-	subject string, label func(*analysis.VariantSummary) string, primary string, others ...tableColumn,
+	subject string, label func(*answer.VariantSummary) string, primary string, others ...tableColumn,
 ) doc.Table {
 	const barWidth = 12 // in characters
 	t := doc.Table{Columns: slices.Concat(
@@ -130,10 +131,9 @@ func (c comparison) table(
 }
 
 // bars draws the primary metric of each variant. Those to avoid have another color, and say so.
-func (c comparison) bars(axis string, label func(*analysis.VariantSummary) string) *chart.Chart {
+func (c comparison) bars(axis string, label func(*answer.VariantSummary) string) *chart.Chart {
 	metric := results.MetricByKey(c.result.Metric)
-	format := func(x float64) string { return phrase.Value(metric, x) }
-	plot := &chart.Chart{X: chart.Linear(c.maxLength()).Labeled(axis, format)}
+	plot := &chart.Chart{X: chart.Linear(c.maxLength()).Labeled(axis, phrase.Formatter(metric))}
 	for _, v := range c.variants {
 		text := value(v, metric.Key)
 		style := chart.Fill(0)
@@ -151,8 +151,8 @@ func (c comparison) bars(axis string, label func(*analysis.VariantSummary) strin
 }
 
 // length returns the length of a variant's bar. A percentile of failed requests has none.
-func (c comparison) length(v *analysis.VariantSummary) float64 {
-	if center := v.Metrics[c.result.Metric].Center; !analysis.IsFailedLatency(c.result.Metric, center) {
+func (c comparison) length(v *answer.VariantSummary) float64 {
+	if center := v.Metrics[c.result.Metric].Center; !results.IsFailedLatency(c.result.Metric, center) {
 		return center
 	}
 	return 0
@@ -167,17 +167,17 @@ func (c comparison) maxLength() float64 {
 }
 
 // cell formats a variant's metric for a table.
-func cell(v *analysis.VariantSummary, metric string) string {
-	return report.MetricCell(v, metric).PlainText()
+func cell(v *answer.VariantSummary, metric string) string {
+	return tables.MetricCell(v, metric).PlainText()
 }
 
 // value formats a variant's metric with its unit.
-func value(v *analysis.VariantSummary, metric string) string {
+func value(v *answer.VariantSummary, metric string) string {
 	return phrase.WithUnit(results.MetricByKey(metric), v.Metrics[metric])
 }
 
 // nameWithDefault names a variant by its settings, and marks the baseline as the default.
-func nameWithDefault(v *analysis.VariantSummary) string {
+func nameWithDefault(v *answer.VariantSummary) string {
 	if v.Variant.Baseline {
 		return v.KeyInGroup.Flags() + " (default)"
 	}
@@ -186,7 +186,7 @@ func nameWithDefault(v *analysis.VariantSummary) string {
 
 // changeCells returns a variant's change against the baseline, or the verdict if the change is not
 // significant, and its confidence interval.
-func (c comparison) changeCells(v *analysis.VariantSummary) (change, interval string) {
+func (c comparison) changeCells(v *answer.VariantSummary) (change, interval string) {
 	if v == c.baseline {
 		return "", "baseline"
 	}

@@ -1,16 +1,18 @@
 package overview
 
 import (
-	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/doc/chart"
+	"raftlab/bench/internal/report/plot"
+	"raftlab/bench/internal/report/tables"
 )
 
 // deploymentVariant returns the first variant of the experiment throughput, which resembles a deployment,
 // or nil if it did not work. Its latency is the one to explain, because under a load that saturates the
 // CPU, requests mostly wait outside Raft.
-func deploymentVariant(r *report.Report) *analysis.VariantSummary {
+func deploymentVariant(r *report.Report) *answer.VariantSummary {
 	if v := r.Variant(r.Run.MeasuredVariants()[0].ID); v.Worked() {
 		return v
 	}
@@ -23,13 +25,13 @@ func latencySections(r *report.Report) []doc.Section {
 	if v == nil {
 		return nil
 	}
-	histogram := report.HistogramTable(v)
+	histogram := tables.Histogram(v)
 	if len(histogram.Rows) > 0 {
 		histogram.Title = describeRow(v) + ": " + histogram.Title
 	}
 	return []doc.Section{
 		{ID: "histogram", Title: "Latency histogram", Detail: doc.Brief, Blocks: []doc.Block{histogram}},
-		{ID: "stages", Title: "Stages", Subtitle: describeStages(v), Detail: doc.Brief, Blocks: report.StageTables(v)},
+		{ID: "stages", Title: "Stages", Subtitle: describeStages(v), Detail: doc.Brief, Blocks: tables.Stages(v)},
 	}
 }
 
@@ -39,14 +41,14 @@ func latencyColumns(r *report.Report) doc.Columns {
 	if v == nil {
 		return doc.Columns{}
 	}
-	histogram := report.VariantHistogram(r, v)
+	histogram := plot.Histogram(r, v)
 	if histogram != nil {
 		histogram.Title = "Latency: " + describeRow(v)
 	}
 	return doc.Columns{Wide: true, Blocks: []doc.Block{
-		report.Figures(r.Run, []*chart.Chart{histogram}),
-		doc.Section{ID: "stages", Title: "Stages", Subtitle: describeStages(v), Blocks: report.StageTables(v)},
+		plot.Figures(r.Run, []*chart.Chart{histogram}),
+		doc.Section{ID: "stages", Title: "Stages", Subtitle: describeStages(v), Blocks: tables.Stages(v)},
 	}}
 }
 
-func describeStages(v *analysis.VariantSummary) string { return describeRow(v) + ": mean latency" }
+func describeStages(v *answer.VariantSummary) string { return describeRow(v) + ": mean latency" }

@@ -17,14 +17,18 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/lab"
 	"raftlab/bench/internal/recording"
 	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/export"
+	"raftlab/bench/internal/report/page"
 	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/report/plot"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/rundir"
 	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/study/compare"
 	"raftlab/bench/internal/testsupport/labtest"
@@ -121,14 +125,14 @@ func recordRandomRun(t *testing.T, source string, seed uint64) string {
 		End: time.Second, Nodes: []uint64{1}, Requests: []recording.Request{{Class: "put", End: time.Millisecond}},
 	}
 	for _, v := range runner.Matrix.Measured() {
-		require.NoError(t, results.WriteFile(filepath.Join(l.Dir, v.ID+".json.gz"), messages.Write))
+		require.NoError(t, rundir.WriteFile(filepath.Join(l.Dir, v.ID+".json.gz"), messages.Write))
 	}
 	return l.Dir
 }
 
 // statedResult is a result as results.json has it.
 type statedResult struct {
-	judge.Result
+	answer.Result
 
 	Conclusion string
 }
@@ -149,9 +153,9 @@ func readOutputs(t *testing.T, dir string) *outputs {
 	t.Helper()
 	r, err := all.Load(dir)
 	require.NoError(t, err)
-	var encoded, page strings.Builder
-	require.NoError(t, report.WriteJSON(&encoded, []*report.Report{r}))
-	require.NoError(t, report.Page(r).WriteHTML(&page))
+	var encoded, document strings.Builder
+	require.NoError(t, export.WriteJSON(&encoded, []*report.Report{r}))
+	require.NoError(t, page.Full(r).WriteHTML(&document))
 	var decoded struct {
 		Results []statedResult
 		Overall *statedResult
@@ -161,9 +165,9 @@ func readOutputs(t *testing.T, dir string) *outputs {
 		report:   r,
 		results:  decoded.Results,
 		overall:  decoded.Overall,
-		terminal: unwrapped(report.Digest(r).Text()),
-		page:     page.String(),
-		text:     unwrapped(html.UnescapeString(markup.ReplaceAllString(page.String(), " "))),
+		terminal: unwrapped(page.Digest(r).Text()),
+		page:     document.String(),
+		text:     unwrapped(html.UnescapeString(markup.ReplaceAllString(document.String(), " "))),
 	}
 }
 
@@ -185,14 +189,14 @@ func (o *outputs) checkAnswer(t *testing.T) {
 		}
 		for _, c := range result.Comparisons() {
 			assert.Equal(t, result.Baseline, c.Baseline)
-			if loser := c.Variant; c.Matters() && result.Kind != judge.Described && result.Kind != judge.TradeOff {
+			if loser := c.Variant; c.Matters() && result.Kind != answer.Described && result.Kind != answer.TradeOff {
 				if c.Speedup() > 1 {
 					loser = c.Baseline
 				}
 				assert.True(t, result.Avoids(loser) || len(c.Secondary()) > 0, "only a tail makes up for %+v", c)
 			}
 		}
-		if good := result.With(judge.Use); len(good) > 0 && result.Measured > 1 {
+		if good := result.With(answer.Use); len(good) > 0 && result.Measured > 1 {
 			assert.True(t, result.Recommends(result.Pair.Variant) || result.Recommends(result.Pair.Baseline))
 			assert.True(t, result.Recommends(result.Baseline) || result.Pair.Baseline == result.Baseline)
 		}
@@ -203,11 +207,11 @@ func (o *outputs) checkAnswer(t *testing.T) {
 	for _, result := range o.results {
 		for _, row := range result.Rows {
 			switch overall := o.overall.RowLike(o.report.Run, row.Variant); {
-			case result.Kind == judge.NoData:
-			case overall.Advice == judge.Use:
-				assert.Equal(t, judge.Use, row.Advice, "%s must be good under every load", row.Variant)
-			case row.Advice == judge.Avoid:
-				assert.True(t, overall.Advice != judge.Undecided || overall.Reason == judge.ReasonTradeOff, row.Variant)
+			case result.Kind == answer.NoData:
+			case overall.Advice == answer.Use:
+				assert.Equal(t, answer.Use, row.Advice, "%s must be good under every load", row.Variant)
+			case row.Advice == answer.Avoid:
+				assert.True(t, overall.Advice != answer.Undecided || overall.Reason == answer.ReasonTradeOff, row.Variant)
 			}
 		}
 	}
@@ -231,14 +235,14 @@ func (o *outputs) checkConclusions(t *testing.T) {
 	t.Helper()
 	for i, result := range o.stated() {
 		text := result.Conclusion
-		if result.Kind != judge.SingleVariant {
+		if result.Kind != answer.SingleVariant {
 			assert.Contains(t, o.text, text)
 		}
 		if o.overall == nil && len(o.results) <= report.MaxDetailedResults || i == 0 {
 			assert.Contains(t, o.terminal, text)
 		}
 
-		for advice, clause := range map[judge.Advice]*regexp.Regexp{judge.Use: useClause, judge.Avoid: avoidClause} {
+		for advice, clause := range map[answer.Advice]*regexp.Regexp{answer.Use: useClause, answer.Avoid: avoidClause} {
 			rows := result.With(advice)
 			match := clause.FindStringSubmatch(text)
 			require.Equal(t, len(rows) > 0, match != nil, "%s in %q", advice, text)
@@ -258,7 +262,7 @@ func (o *outputs) checkConclusions(t *testing.T) {
 		}
 		assert.Contains(t, text, o.figureOf(pair), "the figure of the pair")
 		matches := pairClause.FindAllStringSubmatch(text, -1)
-		if result.Kind != judge.TradeOff { // which leads with the sides of the trade-off
+		if result.Kind != answer.TradeOff { // which leads with the sides of the trade-off
 			require.NotEmpty(t, matches, text)
 			assert.True(t, o.isNamed(pair.Baseline, matches[0][1]) && o.isNamed(pair.Variant, matches[0][2]),
 				"%q should begin with %s against %s", text, pair.Variant, pair.Baseline)
@@ -267,7 +271,7 @@ func (o *outputs) checkConclusions(t *testing.T) {
 }
 
 // figureOf returns what a sentence or a table must say of a comparison that has evidence.
-func (*outputs) figureOf(c *analysis.Comparison) string {
+func (*outputs) figureOf(c *answer.Comparison) string {
 	if c.Significant() {
 		return phrase.Delta(c.Ratio)
 	}
@@ -282,7 +286,7 @@ func (o *outputs) checkTables(t *testing.T) {
 	t.Helper()
 	good := 0
 	for _, result := range o.results {
-		good += len(result.With(judge.Use))
+		good += len(result.With(answer.Use))
 		for _, c := range result.Comparisons() {
 			if !c.Ratio.HasInterval() {
 				continue
@@ -301,7 +305,7 @@ func (o *outputs) checkTables(t *testing.T) {
 func (o *outputs) checkCSV(t *testing.T) {
 	t.Helper()
 	var encoded strings.Builder
-	require.NoError(t, report.WriteCSV(&encoded, []*report.Report{o.report}))
+	require.NoError(t, export.WriteCSV(&encoded, []*report.Report{o.report}))
 	records, err := csv.NewReader(strings.NewReader(encoded.String())).ReadAll()
 	require.NoError(t, err)
 	cell := func(id, heading string) string {
@@ -315,8 +319,8 @@ func (o *outputs) checkCSV(t *testing.T) {
 	for _, result := range o.results {
 		for _, row := range result.Rows {
 			id := row.Variant
-			assert.Equal(t, row.Advice == judge.Use, cell(id, "advice") == "use", id)
-			assert.Equal(t, row.Advice == judge.Avoid, cell(id, "advice") == "avoid", id)
+			assert.Equal(t, row.Advice == answer.Use, cell(id, "advice") == "use", id)
+			assert.Equal(t, row.Advice == answer.Avoid, cell(id, "advice") == "avoid", id)
 			isPaired := result.Pair != nil && (id == result.Pair.Variant || id == result.Pair.Baseline)
 			assert.Equal(t, isPaired, cell(id, "deciding pair") == "yes", id)
 			if c := row.Comparison; c != nil && c.Ratio.N > 0 {
@@ -350,7 +354,7 @@ func (o *outputs) checkDiagramAndProfiles(t *testing.T) {
 		drawn = append(drawn, match[1])
 	}
 	assert.Contains(t, pairs, drawn)
-	panels := report.SequenceDiagrams(o.report)[0].Panels
+	panels := plot.SequenceDiagrams(o.report)[0].Panels
 	run := o.report.Run
 	for i, id := range drawn {
 		for _, axis := range results.ChangedAxes(run.Experiment.Axes, run.Variant(drawn[0]), run.Variant(drawn[1])) {
@@ -367,16 +371,16 @@ func (o *outputs) checkDiagramAndProfiles(t *testing.T) {
 }
 
 // ownWords holds the advice that parts give in their own words, and what that claims about a variant.
-var ownWords = map[string]func(*results.Variant, judge.Advice) bool{
-	"Keep the default's large, pipelined appends": func(v *results.Variant, advice judge.Advice) bool {
-		return !v.Baseline || advice == judge.Use
+var ownWords = map[string]func(*results.Variant, answer.Advice) bool{
+	"Keep the default's large, pipelined appends": func(v *results.Variant, advice answer.Advice) bool {
+		return !v.Baseline || advice == answer.Use
 	},
-	"Send the chunks on a stream": func(v *results.Variant, advice judge.Advice) bool {
+	"Send the chunks on a stream": func(v *results.Variant, advice answer.Advice) bool {
 		isUnary := v.Config["peer-transport"] == "unary"
-		return advice == judge.Failed || (advice == judge.Avoid) == isUnary && (!v.Baseline || advice == judge.Use)
+		return advice == answer.Failed || (advice == answer.Avoid) == isUnary && (!v.Baseline || advice == answer.Use)
 	},
-	"use chunking=paced with": func(v *results.Variant, advice judge.Advice) bool {
-		return (advice == judge.Use) == (v.Config["chunking"] == "paced")
+	"use chunking=paced with": func(v *results.Variant, advice answer.Advice) bool {
+		return (advice == answer.Use) == (v.Config["chunking"] == "paced")
 	},
 }
 
@@ -387,7 +391,7 @@ func (o *outputs) checkOverview(t *testing.T, id string) {
 	overview := &Overview{Runs: map[string]*report.Report{id: o.report}}
 	text := unwrapped(overview.Digest().Text())
 	page := html.UnescapeString(renderPage(t, overview))
-	var loads []judge.Result
+	var loads []answer.Result
 	for _, result := range o.results {
 		loads = append(loads, result.Result)
 		want, _, _ := strings.Cut(result.Conclusion, ". ")
@@ -412,7 +416,7 @@ func (o *outputs) checkOverview(t *testing.T, id string) {
 	}
 	assert.Contains(t, text, line)
 	result := judge.Combine(o.report.Run, loads)
-	if result.Kind == judge.Inconclusive {
+	if result.Kind == answer.Inconclusive {
 		assert.Contains(t, line, "Inconclusive")
 		return
 	}
@@ -428,10 +432,10 @@ func (o *outputs) checkOverview(t *testing.T, id string) {
 	says := func(verb, name string) bool {
 		return regexp.MustCompile(`(?i)\b` + verb + " " + name + "[;.]").MatchString(claim)
 	}
-	adviceOn := func(id string) judge.Advice { return result.RowLike(o.report.Run, id).Advice }
-	assert.Equal(t, result.Kind == judge.TradeOff, strings.Contains(claim, "trade-off"), claim)
-	assert.Equal(t, len(result.With(judge.Use)) > 0, says("keep", baseline) || says("use", variant), claim)
-	assert.True(t, !says("keep", baseline) || adviceOn(pair.Baseline) == judge.Use, claim)
-	assert.True(t, !says("use", variant) || adviceOn(pair.Variant) == judge.Use, claim)
-	assert.True(t, !says("avoid", variant) || adviceOn(pair.Variant) == judge.Avoid, claim)
+	adviceOn := func(id string) answer.Advice { return result.RowLike(o.report.Run, id).Advice }
+	assert.Equal(t, result.Kind == answer.TradeOff, strings.Contains(claim, "trade-off"), claim)
+	assert.Equal(t, len(result.With(answer.Use)) > 0, says("keep", baseline) || says("use", variant), claim)
+	assert.True(t, !says("keep", baseline) || adviceOn(pair.Baseline) == answer.Use, claim)
+	assert.True(t, !says("use", variant) || adviceOn(pair.Variant) == answer.Use, claim)
+	assert.True(t, !says("avoid", variant) || adviceOn(pair.Variant) == answer.Avoid, claim)
 }

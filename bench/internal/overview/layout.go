@@ -10,7 +10,9 @@ import (
 	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
+	"raftlab/bench/internal/report/page"
 	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/report/profiles"
 	"raftlab/bench/internal/results"
 )
 
@@ -66,14 +68,14 @@ func (o *Overview) Progress() doc.Document {
 func resultSection(o *Overview) doc.Section {
 	var blocks []doc.Block
 	for _, r := range o.Reports() {
-		blocks = append(blocks, report.Violations(r.Run))
+		blocks = append(blocks, page.Violations(r.Run))
 	}
-	caveats := report.Caveats(len(warnings(o.Reports(), true)))
+	caveats := page.Caveats(len(warnings(o.Reports(), true)))
 	blocks = append(blocks, leadingStats(o))
 	blocks = append(blocks, doc.Note{Severity: doc.Warning, Items: problems(o)}, caveats)
 	blocks = append(blocks, summarySection(o))
 	blocks = append(blocks, leadingCharts(o)...)
-	return doc.Section{ID: report.ResultID, Title: "Results", HideTitle: true, Detail: doc.Full, Blocks: blocks}
+	return doc.Section{ID: profiles.ResultID, Title: "Results", HideTitle: true, Detail: doc.Full, Blocks: blocks}
 }
 
 // leadingCharts returns the chart of each part that has one, and then a row about latency.
@@ -96,17 +98,17 @@ func detailsLink(r *report.Report) doc.Paragraph {
 	return doc.Paragraph{
 		Text:     subject + " has more charts and the details of every variant.",
 		Tone:     doc.Soft,
-		Link:     filepath.Base(r.Dir) + "/" + report.HTMLFile,
+		Link:     filepath.Base(r.Dir) + "/" + page.HTMLFile,
 		LinkText: subject,
 	}
 }
 
 // profileSections returns the section of a run on its profiles, with its values in the title.
 func profileSections(r *report.Report) []doc.Section {
-	selected := doc.Select(report.Sections(r), report.ProfilesID)
+	selected := doc.Select(page.Sections(r), profiles.SectionID)
 	for i := range selected {
-		selected[i].ID = filepath.Base(r.Dir) + "-" + report.ProfilesID
-		if r.LeaderProfileDir() != "" {
+		selected[i].ID = filepath.Base(r.Dir) + "-" + profiles.SectionID
+		if profiles.LeaderDir(r) != "" {
 			selected[i].Title += " with " + param.ValueSize.In(r.Run.Variant(r.Summary.Profiles.Leaders[0].Variant).Config).Label()
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
+	"raftlab/bench/internal/report/profiles"
 	"raftlab/bench/internal/results"
 )
 
@@ -37,7 +38,7 @@ var shortLayerNames = map[results.Layer]string{
 // leaderCPU returns the leader's CPU time per operation in the baseline, and a list of
 // the layers that take most of it. Both are empty without such a profile.
 func leaderCPU(r *report.Report) (total, byLayer string) {
-	if r.LeaderProfileDir() == "" {
+	if profiles.LeaderDir(r) == "" {
 		return "", ""
 	}
 	leader := &r.Summary.Profiles.Leaders[0]

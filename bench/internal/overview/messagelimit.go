@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report/doc/chart"
@@ -30,7 +30,7 @@ func presentLimits(c comparison) finding {
 	streams := c.with(param.TransportStream)
 	rpcs := c.with(param.TransportUnary)
 	c.variants = slices.Concat(streams, rpcs)
-	label := func(v *analysis.VariantSummary) string {
+	label := func(v *answer.VariantSummary) string {
 		return describeTransport(&v.Variant) + ", " + limitOf(&v.Variant)
 	}
 	f := finding{
@@ -69,10 +69,9 @@ func limitsChart(c comparison) *chart.Chart {
 	if ticks = slices.Compact(ticks); len(ticks) < 2 {
 		return nil
 	}
-	format := func(y float64) string { return phrase.Value(metric, y) }
 	plot := &chart.Chart{
 		X: chart.Exact(ticks[0].Value, ticks[len(ticks)-1].Value, true, ticks),
-		Y: chart.Linear(chart.Highest(lines...)).Labeled("throughput (MB/s)", format),
+		Y: chart.Linear(chart.Highest(lines...)).Labeled("throughput (MB/s)", phrase.Formatter(metric)),
 	}
 	plot.X.Title = param.MaxMessageSize.Name
 	plot.AddSeries(lines...)

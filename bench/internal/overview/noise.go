@@ -5,21 +5,22 @@ import (
 	"strconv"
 	"strings"
 
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/humanize"
-	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
-	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/report/page"
+	"raftlab/bench/internal/results/warning"
 )
 
 // noiseWarnings are the kinds of warnings whose remedy is to measure again, for longer or on an idle machine.
-var noiseWarnings = []results.WarningKind{
-	results.WarnDrift, results.WarnSpeedup, results.WarnSlowdown, results.WarnShortWindow, results.WarnFewSamples,
-	results.WarnControlFar, results.WarnControlDiffers, results.WarnControlInconclusive,
-	results.WarnSteal, results.WarnBusyMachine,
+var noiseWarnings = []warning.Kind{
+	warning.Drift, warning.Speedup, warning.Slowdown, warning.ShortWindow, warning.FewSamples,
+	warning.ControlFar, warning.ControlDiffers, warning.ControlInconclusive,
+	warning.Steal, warning.BusyMachine,
 }
 
-func isNoise(w results.Warning) bool { return slices.Contains(noiseWarnings, w.Kind) }
+func isNoise(w warning.Warning) bool { return slices.Contains(noiseWarnings, w.Kind) }
 
 // noiseLine names the parts that noise may have affected or has left without advice, and gives the command
 // that repeats them. It is empty if there are none.
@@ -29,7 +30,7 @@ func noiseLine(o *Overview) doc.Commands {
 		givesAdvice := part.present != nil
 		if givesAdvice && isTooImprecise(r) || slices.ContainsFunc(r.Summary.Warnings, isNoise) {
 			titles = append(titles, strconv.Quote(part.title))
-			commands = append(commands, r.RemeasureCommand(r.Summary.Warnings))
+			commands = append(commands, page.RemeasureCommand(r, r.Summary.Warnings))
 		}
 	}
 	if len(titles) == 0 {
@@ -43,7 +44,7 @@ func noiseLine(o *Overview) doc.Commands {
 
 // isTooImprecise reports whether a run lacks advice for a load because its confidence intervals are too wide.
 func isTooImprecise(r *report.Report) bool {
-	return slices.ContainsFunc(r.Answer.Results, func(result judge.Result) bool {
-		return result.Kind == judge.Inconclusive && len(result.UndecidedFor(judge.ReasonImprecise)) > 0
+	return slices.ContainsFunc(r.Answer.Results, func(result answer.Result) bool {
+		return result.Kind == answer.Inconclusive && len(result.UndecidedFor(answer.ReasonImprecise)) > 0
 	})
 }

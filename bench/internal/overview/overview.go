@@ -9,7 +9,8 @@ import (
 	"path/filepath"
 
 	"raftlab/bench/internal/report"
-	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/report/page"
+	"raftlab/bench/internal/results/rundir"
 	"raftlab/bench/internal/study/all"
 )
 
@@ -18,7 +19,7 @@ type Overview struct {
 	// Dir is the directory that holds the run directories.
 	Dir string
 	// Plan lists the parts that were to be measured or skipped.
-	Plan []results.OverviewPart
+	Plan []rundir.OverviewPart
 	// Runs holds the runs that have a trial, by the ID of their part.
 	Runs map[string]*report.Report
 }
@@ -29,7 +30,7 @@ func Load(dir string) (*Overview, error) {
 	runs := map[string]*report.Report{}
 	for _, part := range Parts {
 		path := filepath.Join(dir, part.ID)
-		if !results.IsRun(path) {
+		if !rundir.IsRun(path) {
 			continue
 		}
 		r, err := all.Load(path)
@@ -42,7 +43,7 @@ func Load(dir string) (*Overview, error) {
 	}
 
 	// The plan has no schema of its own, so it is read after that of the runs has been checked.
-	plan, err := results.ReadOverviewParts(dir)
+	plan, err := rundir.ReadOverviewParts(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -71,4 +72,4 @@ func (o *Overview) measuredParts() iter.Seq2[Part, *report.Report] {
 
 // Save writes report.html and results.json to the overview's directory. It attempts both files even
 // if one fails.
-func (o *Overview) Save() error { return report.Save(o.Dir, o.Page(), o.Reports()) }
+func (o *Overview) Save() error { return page.SaveJoint(o.Dir, o.Page(), o.Reports()) }

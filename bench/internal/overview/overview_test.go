@@ -17,14 +17,19 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/recording"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
+	"raftlab/bench/internal/report/findings"
+	"raftlab/bench/internal/report/page"
+	"raftlab/bench/internal/report/tables"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/rundir"
+	"raftlab/bench/internal/results/warning"
 	"raftlab/bench/internal/stats"
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/all"
@@ -101,7 +106,7 @@ func TestPageShowsTheMessagesOfThreeParts(t *testing.T) {
 		End: time.Second, Nodes: []uint64{1}, Requests: []recording.Request{{Class: "put", End: time.Second}},
 	}
 	for _, r := range o.Runs {
-		require.NoError(t, results.WriteFile(filepath.Join(r.Dir, "messages.json.gz"), rec.Write))
+		require.NoError(t, rundir.WriteFile(filepath.Join(r.Dir, "messages.json.gz"), rec.Write))
 		for i := range r.Run.Trials {
 			r.Run.Trials[i].Recording = "messages.json.gz"
 		}
@@ -124,14 +129,14 @@ func TestPercentilesAreThoseOfTheRun(t *testing.T) {
 // The conditions of the rows must not crowd their latency out of the run's own table.
 func TestThroughputRunShowsLatency(t *testing.T) {
 	r := saveOverview(t, t.TempDir(), ThroughputID).Runs[ThroughputID]
-	assert.Regexp(t, `variant .* p50 +p99`, report.Digest(r).Text())
+	assert.Regexp(t, `variant .* p50 +p99`, page.Digest(r).Text())
 }
 
 func TestFitsNarrowTerminal(t *testing.T) {
 	o := saveOverview(t, t.TempDir(), allParts...)
 	texttest.CheckNarrow(t, o.Digest())
 	for _, r := range o.Runs {
-		texttest.CheckNarrow(t, report.Digest(r))
+		texttest.CheckNarrow(t, page.Digest(r))
 	}
 }
 
@@ -144,7 +149,7 @@ func TestLeaderCPUHasOneValue(t *testing.T) {
 		trial.Processes = map[string]results.Process{"node1": {CPUS: 0.9}}
 	}
 	all.Analyze(r)
-	want := report.MetricStat(r, busiestVariant(r), results.MetricLeaderCPU).Value
+	want := findings.MetricStat(r, busiestVariant(r), results.MetricLeaderCPU).Value
 	require.NotEmpty(t, want)
 	assert.Contains(t, o.Digest().Text(), ": "+want+" per operation")
 	assert.Contains(t, renderPage(t, o), "uses "+want+" of CPU time per op")
@@ -322,7 +327,7 @@ func TestExplainsCliff(t *testing.T) {
 func TestMixedSizesSideBySide(t *testing.T) {
 	o := saveOverview(t, t.TempDir(), MixedSizesID)
 	assert.Regexp(t, `paced +12 ms .* -75% .* 54 ms`, o.Digest().Text())
-	ofRun := doc.Document{Sections: report.Sections(o.Runs[MixedSizesID])}
+	ofRun := doc.Document{Sections: page.Sections(o.Runs[MixedSizesID])}
 	assert.Regexp(t, `chunking=paced +12 ms .* 54 ms`, ofRun.Text())
 }
 
@@ -375,11 +380,11 @@ func saveOverviewWith(t *testing.T, root string, set map[string]string, parts ..
 	}
 
 	dir := filepath.Join(root, "20261123-103000-overview-1f0c")
-	var plan []results.OverviewPart
+	var plan []rundir.OverviewPart
 	for _, id := range allParts {
-		plan = append(plan, results.OverviewPart{Dir: id})
+		plan = append(plan, rundir.OverviewPart{Dir: id})
 	}
-	require.NoError(t, results.CreateOverviewDir(dir, plan...))
+	require.NoError(t, rundir.CreateOverview(dir, plan...))
 	for _, part := range parts {
 		runtest.Save(t, filepath.Join(dir, part), runs[part]())
 	}
@@ -413,7 +418,7 @@ func TestDigest(t *testing.T) {
 	o := saveOverview(t, "profiles", allParts...)
 	assert.Contains(t, o.Digest().Text(), "Report   profiles/20261123-103000-overview-1f0c/report.html\n")
 
-	require.NoError(t, results.LinkLatest(o.Dir))
+	require.NoError(t, rundir.LinkLatest(o.Dir))
 	text := o.Digest().Text()
 	assertIsBrief(t, text)
 	golden.Check(t, path+".txt", text)
@@ -457,12 +462,12 @@ func TestPage(t *testing.T) {
 func TestWithManyWarnings(t *testing.T) {
 	t.Chdir(t.TempDir())
 	o := saveOverview(t, "profiles", allParts...)
-	require.NoError(t, results.LinkLatest(o.Dir))
+	require.NoError(t, rundir.LinkLatest(o.Dir))
 	for _, r := range o.Reports() {
 		r.Summary.Warnings = nil
 	}
 	for i := range 30 {
-		warning := results.WarnTargetNote.New("note", "problem "+strconv.Itoa(i))
+		warning := warning.TargetNote.New("note", "problem "+strconv.Itoa(i))
 		o.Runs[BatchingID].Summary.Warnings = append(o.Runs[BatchingID].Summary.Warnings, warning)
 	}
 
@@ -478,7 +483,7 @@ func TestMergesWarnings(t *testing.T) {
 	warnedOf := func(experiment string, messages ...string) *report.Report {
 		r := &report.Report{Run: &results.Run{Experiment: results.ExperimentInfo{Name: experiment}}}
 		for _, message := range messages {
-			r.Summary.Warnings = append(r.Summary.Warnings, results.WarnTargetNote.New("note", message))
+			r.Summary.Warnings = append(r.Summary.Warnings, warning.TargetNote.New("note", message))
 		}
 		return r
 	}
@@ -576,13 +581,13 @@ func TestHistogramTable(t *testing.T) {
 		{median: 250 * time.Microsecond, sigma: 0.3, want: "0.25–0.5 ms 48.9"},
 		{median: 8 * time.Millisecond, sigma: 2, want: "8–64 ms 35.0"},
 	} {
-		table := report.HistogramTable(&analysis.VariantSummary{Latency: logNormalHistogram(test.median, test.sigma)})
+		table := tables.Histogram(&answer.VariantSummary{Latency: logNormalHistogram(test.median, test.sigma)})
 		assert.LessOrEqual(t, len(table.Rows), 8)
 		assert.Equal(t, "100.00%", table.Rows[len(table.Rows)-1][2])
 		words := strings.Fields(doc.Document{Intro: []doc.Block{table}}.Text())
 		assert.Contains(t, strings.Join(words, " "), test.want)
 	}
-	assert.Empty(t, report.HistogramTable(&analysis.VariantSummary{}).Rows)
+	assert.Empty(t, tables.Histogram(&answer.VariantSummary{}).Rows)
 }
 
 // What has been printed after one part is the beginning of what is printed after the next.
@@ -592,7 +597,7 @@ func TestProgressOnlyGrows(t *testing.T) {
 	printed := ""
 	for _, id := range allParts {
 		o.Runs[id] = whole.Runs[id]
-		o.Runs[id].Summary.Warnings = results.Warnings{results.WarnTargetNote.New("note", "in every part")}
+		o.Runs[id].Summary.Warnings = warning.List{warning.TargetNote.New("note", "in every part")}
 		added, grows := strings.CutPrefix(o.Progress().Text(), printed)
 		require.True(t, grows && added != "", id)
 		printed += added

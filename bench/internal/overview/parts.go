@@ -9,6 +9,7 @@ import (
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/report/plot"
 	"raftlab/bench/internal/results"
 )
 
@@ -113,7 +114,7 @@ func (p Part) sections(r *report.Report) []doc.Section {
 	}
 	blocks = append(blocks, doc.Paragraph{Text: f.aside, Tone: doc.Soft})
 	if p.showsMessages {
-		for _, diagram := range report.SequenceDiagrams(r) {
+		for _, diagram := range plot.SequenceDiagrams(r) {
 			blocks = append(blocks, doc.InFull(doc.Charts{diagram}))
 		}
 	}

@@ -1,16 +1,18 @@
 package overview
 
 import (
-	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
+	"raftlab/bench/internal/report/findings"
+	"raftlab/bench/internal/report/page"
 	"raftlab/bench/internal/results"
 )
 
 // leadingStats returns the large numbers of the page.
 func leadingStats(o *Overview) doc.Stats {
 	if r := o.Runs[ThroughputID]; r != nil {
-		return report.Vetted(r, loadStats(r))
+		return page.Vetted(r, loadStats(r))
 	}
 	return nil
 }
@@ -22,7 +24,7 @@ func loadStats(r *report.Report) doc.Stats {
 		list = append(list, latencyStat(v))
 	}
 	if v := busiestVariant(r); v != nil {
-		throughput := report.MetricStat(r, v, results.MetricThroughput)
+		throughput := findings.MetricStat(r, v, results.MetricThroughput)
 		throughput.Subject = describeRow(v)
 		list = append(list, throughput)
 	}
@@ -30,7 +32,7 @@ func loadStats(r *report.Report) doc.Stats {
 }
 
 // latencyStat shows a variant's p50 and p99 as the overview's table has them.
-func latencyStat(v *analysis.VariantSummary) doc.Stat {
+func latencyStat(v *answer.VariantSummary) doc.Stat {
 	isKnown := func(ms string) bool { return ms != doc.Missing && ms != "failed" }
 	stat := doc.Stat{Name: "Median latency (p50)", Subject: describeRow(v)}
 	if p50 := formatMilliseconds(v, results.MetricP50); isKnown(p50) {

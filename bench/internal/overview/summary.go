@@ -6,13 +6,14 @@ import (
 	"math"
 	"slices"
 
-	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/humanize"
-	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/advice"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/rundir"
 	"raftlab/internal/printable"
 )
 
@@ -39,7 +40,7 @@ func summarySection(o *Overview) doc.Section {
 
 // summarize returns a part's line of the summary. The checks have the details of any problem.
 func (o *Overview) summarize(part Part) string {
-	isSkipped := func(p results.OverviewPart) bool { return p.Dir == part.ID && p.Skipped != "" }
+	isSkipped := func(p rundir.OverviewPart) bool { return p.Dir == part.ID && p.Skipped != "" }
 	r := o.Runs[part.ID]
 	switch {
 	case slices.ContainsFunc(o.Plan, isSkipped):
@@ -53,11 +54,11 @@ func (o *Overview) summarize(part Part) string {
 	case r.Findings.Incomplete != "":
 		return "No advice: the run is incomplete."
 	}
-	result := judge.Combine(r.Run, r.Answer.Results)
+	result := r.Answer.Combined
 	switch {
 	case result != nil:
 		return summaryLine{Report: r, part: part, result: result}.String()
-	case slices.ContainsFunc(r.Answer.Results, func(load judge.Result) bool { return load.Kind == judge.NotExercised }):
+	case slices.ContainsFunc(r.Answer.Results, func(load answer.Result) bool { return load.Kind == answer.NotExercised }):
 		return "No advice: the load did not exercise the setting."
 	case len(report.WorkingVariants(r)) == 0:
 		return "No advice: there are no valid trials."
@@ -69,7 +70,7 @@ func (o *Overview) summarize(part Part) string {
 type summaryLine struct {
 	*report.Report
 	part   Part
-	result *judge.Result
+	result *answer.Result
 }
 
 // String states each declared pair, and then the advice with the deciding pair.
@@ -88,10 +89,10 @@ func (l summaryLine) String() string {
 func (l summaryLine) advice() string {
 	pair := l.result.Pair
 	switch {
-	case l.result.Kind == judge.Inconclusive:
-		return "Inconclusive: " + l.WhyUndecided(l.result) + "."
+	case l.result.Kind == answer.Inconclusive:
+		return "Inconclusive: " + advice.WhyUndecided(l.Report, l.result) + "."
 	case pair == nil || !pair.HasEvidence():
-		return cmp.Or(l.Recommend(l.result), "No advice") + "."
+		return cmp.Or(advice.Recommend(l.Report, l.result), "No advice") + "."
 	}
 
 	variant := l.name(pair.Variant, pair.Baseline)
@@ -104,20 +105,20 @@ func (l summaryLine) advice() string {
 	case advice.Gain != nil && l.result.IsPair(advice.Gain):
 		return l.sentence(pair, fmt.Sprintf("there is a trade-off: %s %s, but %s",
 			variant, l.effect(advice.Gain), l.effect(advice.Loss)))
-	case l.result.Kind == judge.TradeOff:
+	case l.result.Kind == answer.TradeOff:
 		return l.sentence(pair, "there is a trade-off, in which "+variant+" "+effect)
 	case l.result.Recommends(l.result.Baseline) && l.Run.Variant(pair.Baseline).Baseline:
 		return l.sentence(pair, "keep "+baseline+"; "+variant+" "+effect)
-	case advice.Advice == judge.Use:
+	case advice.Advice == answer.Use:
 		return l.sentence(pair, "use "+variant+"; it "+effect)
-	case advice.Advice == judge.Avoid:
+	case advice.Advice == answer.Avoid:
 		return l.sentence(pair, "avoid "+variant+"; it "+effect)
 	}
 	return l.sentence(pair, "there is no clear winner, but "+variant+" "+effect)
 }
 
 // sentence completes a clause about a comparison with the condition under which it holds, if the part has one.
-func (l summaryLine) sentence(c *analysis.Comparison, clause string) string {
+func (l summaryLine) sentence(c *answer.Comparison, clause string) string {
 	if l.part.scope != nil {
 		clause = phrase.Join(", ", l.part.scope(l.Run.Variant(c.Variant), l.Run.Variant(c.Baseline)), clause)
 	}
@@ -133,7 +134,7 @@ func (l summaryLine) name(id, otherID string) string {
 }
 
 // effect words a comparison that has evidence, as in "lowers throughput by 39% with 64 clients".
-func (l summaryLine) effect(c *analysis.Comparison) string {
+func (l summaryLine) effect(c *answer.Comparison) string {
 	quantity := results.MetricByKey(c.Metric).Quantity
 	if c.Metric == "small-"+results.MetricP99 {
 		quantity = "the p99 latency of small puts"
@@ -141,9 +142,9 @@ func (l summaryLine) effect(c *analysis.Comparison) string {
 	switch {
 	case c.Significant():
 	case c.Ratio.Equivalent():
-		return "changes " + quantity + " by at most " + phrase.MaxDeviation(c.Ratio) + l.LoadOf(l.result, c)
+		return "changes " + quantity + " by at most " + phrase.MaxDeviation(c.Ratio) + advice.LoadOf(l.Report, l.result, c)
 	default:
-		return "is inconclusive" + l.LoadOf(l.result, c)
+		return "is inconclusive" + advice.LoadOf(l.Report, l.result, c)
 	}
 
 	verb, amount := "raises", fmt.Sprintf("%.0f%%", 100*math.Abs(c.Ratio.Center-1))
@@ -157,5 +158,5 @@ func (l summaryLine) effect(c *analysis.Comparison) string {
 	} else if !c.Matters() {
 		amount = "only " + amount
 	}
-	return verb + " " + quantity + " by " + amount + l.LoadOf(l.result, c)
+	return verb + " " + quantity + " by " + amount + advice.LoadOf(l.Report, l.result, c)
 }

@@ -11,6 +11,7 @@ import (
 
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/rundir"
 	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/testsupport/runtest"
 )
@@ -71,7 +72,7 @@ func TestSummaryFollowsTheAdvice(t *testing.T) {
 			skipped = BatchingID
 		}
 		o := &Overview{
-			Plan: []results.OverviewPart{{Dir: skipped, Skipped: "it has its own conditions"}},
+			Plan: []rundir.OverviewPart{{Dir: skipped, Skipped: "it has its own conditions"}},
 			Runs: map[string]*report.Report{tt.part: all.NewReport(tt.part, tt.run)},
 		}
 		_, summary, _ := strings.Cut(o.Digest().Text(), "\nSummary\n")

@@ -6,12 +6,13 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/report/tables"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
@@ -25,7 +26,7 @@ func throughputSections(r *report.Report) []doc.Section {
 func throughputSection(r *report.Report) doc.Section {
 	return doc.Section{ID: ThroughputID, Title: heading(throughputTitle, r), Blocks: []doc.Block{
 		throughputTable(r),
-		doc.InFull(doc.Properties{Layout: doc.Legend, Items: report.Legend(r)}, detailsLink(r)),
+		doc.InFull(doc.Properties{Layout: doc.Legend, Items: tables.Legend(r)}, detailsLink(r)),
 	}}
 }
 
@@ -83,7 +84,7 @@ func throughputTable(r *report.Report) doc.Table {
 }
 
 // describeRow names a row of the throughputTable, as in "put, 8 clients, WAL, 1 ms RTT".
-func describeRow(v *analysis.VariantSummary) string {
+func describeRow(v *answer.VariantSummary) string {
 	return phrase.Join(", ", v.Variant.LoadName(), param.Clients.In(v.Variant.Config).Label(),
 		describeStorage(&v.Variant), describeLink(&v.Variant))
 }
@@ -100,12 +101,12 @@ func storageCell(v *results.Variant) string {
 }
 
 // formatMilliseconds formats a latency percentile without its unit, if it has enough samples.
-func formatMilliseconds(v *analysis.VariantSummary, metric string) string {
+func formatMilliseconds(v *answer.VariantSummary, metric string) string {
 	e := v.Metrics[metric]
 	switch {
 	case e.Center == 0 || !v.Supports(metric, e):
 		return doc.Missing
-	case analysis.IsFailedLatency(metric, e.Center):
+	case results.IsFailedLatency(metric, e.Center):
 		return "failed"
 	}
 	return fmt.Sprintf("%.2f", e.Center/float64(time.Millisecond))
@@ -113,8 +114,8 @@ func formatMilliseconds(v *analysis.VariantSummary, metric string) string {
 
 // busiestVariant returns the baseline with the most clients among those of the first operation. It
 // returns nil if no such variant worked.
-func busiestVariant(r *report.Report) *analysis.VariantSummary {
-	var busiest *analysis.VariantSummary
+func busiestVariant(r *report.Report) *answer.VariantSummary {
+	var busiest *answer.VariantSummary
 	for _, measured := range r.Run.MeasuredVariants() {
 		v := r.Variant(measured.ID)
 		switch {

@@ -52,7 +52,7 @@ func (r *Report) Conditions() Conditions {
 	var total string
 	var times []float64
 	for _, v := range r.Run.MeasuredVariants() {
-		if seconds := timeUnderLoad(r.Run, v.ID); seconds > 0 {
+		if seconds := r.Run.TimeUnderLoad(v.ID); seconds > 0 {
 			times = append(times, seconds)
 		}
 	}
@@ -264,19 +264,4 @@ func (r *Report) sharedField(name string) (param.Field, bool) {
 		return param.Field{}, false
 	}
 	return param.NewField(name, values[0]), true
-}
-
-// timeUnderLoad returns the seconds for which the typical cluster of a variant was under load, or 0 if
-// none was. An empty variant stands for all of them.
-func timeUnderLoad(run *results.Run, variant string) float64 {
-	var times []float64
-	for _, t := range run.TrialsOf(variant, results.TrialMeasured) {
-		if t.Operations > 0 {
-			times = append(times, t.LoadS)
-		}
-	}
-	if len(times) == 0 {
-		return 0
-	}
-	return stats.UpperMedian(times)
 }

@@ -1,4 +1,4 @@
-package report
+package report_test
 
 import (
 	"slices"
@@ -8,21 +8,13 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"raftlab/bench/internal/param"
+	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/testsupport/runtest"
+	"raftlab/bench/internal/testsupport/reporttest"
 )
 
-// runAt returns four trials of 1 s for each of two variants with the given throughput.
-func runAt(opsPerS float64) *results.Run {
-	b := runtest.NewBuilder(1, results.ExperimentInfo{Name: "x", Axes: []string{"codec"}, Repetitions: 4, DurationS: 1})
-	b.AddMeasured(opsPerS, 1e6, "codec=a").Baseline = true
-	b.AddMeasured(opsPerS, 1e6, "codec=b")
-	b.AddTrials()
-	return b.Run
-}
-
 func TestConditionsNameWhatTheUserSet(t *testing.T) {
-	run := runAt(1000)
+	run := reporttest.RunAt(1000)
 	run.Experiment.Explicit = map[string]string{
 		"value-size":       "256",  // is stated in any case
 		"max-message-size": "auto", // has an effective value
@@ -31,18 +23,18 @@ func TestConditionsNameWhatTheUserSet(t *testing.T) {
 	}
 	run.Variants[0].Config["chunk-size"] = "1MiB"
 	run.Variants[1].Config["chunk-size"] = "4KiB"
-	r := newReport(run)
-	assert.Contains(t, renderText(t, r),
+	r := reporttest.NewReport(run)
+	assert.Contains(t, reporttest.RenderText(t, r),
 		" value-size=256B storage=memory chunk-size=4KiB max-message-size=4MiB · codec=a unless varied\n")
-	assert.Contains(t, visibleText(renderHTML(t, r)), "chunk-size 4KiB")
+	assert.Contains(t, reporttest.VisibleText(reporttest.RenderHTML(t, r)), "chunk-size 4KiB")
 }
 
 func TestConditionsNameDistantNodes(t *testing.T) {
-	run := runAt(1000)
+	run := reporttest.RunAt(1000)
 	for _, v := range run.Variants {
 		v.Config["link-delay@2+3"] = "40ms"
 	}
-	assert.Contains(t, renderText(t, newReport(run)), " link-delay@2+3=40ms")
+	assert.Contains(t, reporttest.RenderText(t, reporttest.NewReport(run)), " link-delay@2+3=40ms")
 }
 
 func TestConditionsNameTheSimulatedDiskOnce(t *testing.T) {
@@ -52,7 +44,7 @@ func TestConditionsNameTheSimulatedDiskOnce(t *testing.T) {
 		{first: "0s", second: "2ms", explicit: "2ms", want: "disk-delay=2ms"},
 		{first: "0s", second: "0s", explicit: "0s", want: "disk-delay=0"},
 	} {
-		run := runAt(1000)
+		run := reporttest.RunAt(1000)
 		run.Experiment.Explicit = map[string]string{}
 		if tt.explicit != "" {
 			run.Experiment.Explicit["disk-delay"] = tt.explicit
@@ -61,19 +53,19 @@ func TestConditionsNameTheSimulatedDiskOnce(t *testing.T) {
 			run.Variants[i].Config["topology"] = "simulated"
 			run.Variants[i].Config["disk-delay"] = delay
 		}
-		text := renderText(t, newReport(run))
+		text := reporttest.RenderText(t, reporttest.NewReport(run))
 		assert.Contains(t, text, tt.want)
 		assert.Equal(t, 1, strings.Count(text, "disk-delay"), text)
 	}
 }
 
 func TestConditionsNameClientSideBatching(t *testing.T) {
-	run := runAt(1000)
+	run := reporttest.RunAt(1000)
 	for _, calls := range []string{param.CallsUnary.Value, param.CallsBatched.Value} {
 		for _, v := range run.Variants {
 			v.Config["calls"] = calls
 		}
-		isNamed := strings.Contains(renderText(t, newReport(run)), "calls="+calls)
+		isNamed := strings.Contains(reporttest.RenderText(t, reporttest.NewReport(run)), "calls="+calls)
 		assert.Equal(t, calls == param.CallsBatched.Value, isNamed, calls)
 	}
 }
@@ -81,40 +73,40 @@ func TestConditionsNameClientSideBatching(t *testing.T) {
 // Advice on chunk sizes depends on the codec, and benchmarks do not start from that of raftkv serve.
 func TestConditionsNameTheCodecThatDoesNotShip(t *testing.T) {
 	for codec, want := range map[string]bool{"proto": true, "zero-copy": false} {
-		run := runAt(1000)
+		run := reporttest.RunAt(1000)
 		for _, v := range run.Variants {
 			v.Params["codec"] = codec
 		}
-		isNamed := slices.Contains(FixedSettings(newReport(run)), param.Codec.With(codec))
+		isNamed := slices.Contains(report.FixedSettings(reporttest.NewReport(run)), param.Codec.With(codec))
 		assert.Equal(t, want, isNamed, codec)
 	}
 }
 
 func TestConditionsGiveTheTrialsAsMeasured(t *testing.T) {
-	run := runAt(1000)
-	assert.Equal(t, "4 repetitions × 1 s", describeTrials(run, ""))
-	assert.Equal(t, "4 repetitions × 1 s (1.3 s with warm-up)", describeTrials(run, "1.3 s"))
+	run := reporttest.RunAt(1000)
+	assert.Equal(t, "4 repetitions × 1 s", report.DescribeTrials(run, ""))
+	assert.Equal(t, "4 repetitions × 1 s (1.3 s with warm-up)", report.DescribeTrials(run, "1.3 s"))
 
 	for i, trial := range run.TrialsOf("", results.TrialMeasured) {
 		trial.WindowS = 0.2 + float64(i)/1e4
 		trial.ShortSlices = &results.ShortSlices{}
 	}
-	assert.Equal(t, "4 repetitions × 1.3 s with warm-up (latency from 0.2 s of each)", describeTrials(run, "1.3 s"))
+	assert.Equal(t, "4 repetitions × 1.3 s with warm-up (latency from 0.2 s of each)", report.DescribeTrials(run, "1.3 s"))
 
 	for _, trial := range run.TrialsOf("v02", results.TrialMeasured) {
 		trial.WindowS = 0.35
 	}
 	run.Trials[0].Outcome = results.OutcomeInvalid
-	assert.Equal(t, "3–4 repetitions (latency from 0.2–0.35 s of each)", describeTrials(run, ""))
+	assert.Equal(t, "3–4 repetitions (latency from 0.2–0.35 s of each)", report.DescribeTrials(run, ""))
 }
 
 func TestTimeWithWarmupCoversTheLongestWindow(t *testing.T) {
-	run := runAt(1000)
+	run := reporttest.RunAt(1000)
 	for _, trial := range run.TrialsOf("", results.TrialMeasured) {
 		trial.LoadS = 1.3
 		if trial.Variant == "v02" {
 			trial.WindowS, trial.LoadS = 20, 25
 		}
 	}
-	assert.Equal(t, "4 repetitions × 1–20 s (1.3–25 s with warm-up)", newReport(run).Conditions().TrialsWithWarmup)
+	assert.Equal(t, "4 repetitions × 1–20 s (1.3–25 s with warm-up)", reporttest.NewReport(run).Conditions().TrialsWithWarmup)
 }

@@ -1,10 +1,11 @@
-package report
+package report_test
 
 import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 
+	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
 )
 
@@ -16,7 +17,7 @@ func TestShortCommit(t *testing.T) {
 		"89abcdef-dirty go1.26, etcd 3.6.5": "89abcdef-dirty",
 		"unknown go1.26":                    "unknown",
 	} {
-		assert.Equal(t, want, ShortCommit(results.Environment{Commit: "0123456", ServerInfo: serverInfo}), serverInfo)
+		assert.Equal(t, want, report.ShortCommit(results.Environment{Commit: "0123456", ServerInfo: serverInfo}), serverInfo)
 	}
 }
 
@@ -27,6 +28,6 @@ func TestFormatBuild(t *testing.T) {
 		"raftlab 1.2.3":           {Version: "1.2.3", Commit: "unknown"}, // a user's own program
 		"raftlab 0123456":         {Commit: "0123456"},                   // a run that recorded no version
 	} {
-		assert.Equal(t, want, FormatBuild(env))
+		assert.Equal(t, want, report.FormatBuild(env))
 	}
 }

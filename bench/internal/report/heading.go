@@ -4,14 +4,14 @@ import (
 	"cmp"
 	"slices"
 
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/experiment"
-	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/param"
 )
 
 // Heading says in plain words what sets a result apart from the others of its run, as in "2MiB values,
 // 3 clients, 2 ms RTT, codec=zero-copy". The tables have the full list, from [Report.FormatConditions].
-func (r *Report) Heading(result *judge.Result) string {
+func (r *Report) Heading(result *answer.Result) string {
 	settings, variants := r.sharedSettings(result.Conditions)
 	defaults := experiment.DefaultSettings(nil)
 	distinctive := slices.Concat(r.ConditionAxes(), r.VaryingAxes())
@@ -28,5 +28,5 @@ func (r *Report) Heading(result *judge.Result) string {
 		}
 	}
 	text := cmp.Or(slices.Concat(load, changed).Sentence(), unchanged.Sentence())
-	return cmp.Or(r.withKindOfTime(text, variants), defaultSettings)
+	return cmp.Or(r.withKindOfTime(text, variants), DefaultSettings)
 }

@@ -4,15 +4,15 @@ import (
 	"cmp"
 	"slices"
 
-	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/param"
-	"raftlab/bench/internal/report/doc"
+	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 )
 
 // The page states each setting of the variants in a chart once: in their [Report.Labels] if they
-// differ in it, in their [Report.sharedLabel] if it sets them apart from the rest of the run, and
-// in [usualSettings] if most of the run has it.
+// differ in it, in their [Report.SharedLabel] if it sets them apart from the rest of the run, and
+// in [Report.UsualSettings] if most of the run has it.
 
 // alwaysLabeled holds the settings that a label names even if most variants have the same value,
 // because a throughput or a latency means nothing without them.
@@ -21,24 +21,24 @@ var alwaysLabeled = param.Names("target", "clients", "rate")
 // Labels names each of some variants by what sets it apart from the others, such as "16 clients".
 // It ignores the given settings, which a chart may have on an axis. A single variant has an empty
 // label.
-func (r *Report) Labels(variants []*analysis.VariantSummary, ignored ...string) []string {
+func (r *Report) Labels(variants []*answer.VariantSummary, ignored ...string) []string {
 	var labels []string
 	for _, v := range variants {
-		labels = append(labels, r.labelAmong(v, variants, ignored...))
+		labels = append(labels, r.LabelAmong(v, variants, ignored...))
 	}
 	return labels
 }
 
 // Label returns the label of a variant among all measured ones.
-func (r *Report) Label(v *analysis.VariantSummary) string {
-	var all []*analysis.VariantSummary
+func (r *Report) Label(v *answer.VariantSummary) string {
+	var all []*answer.VariantSummary
 	for _, other := range r.Run.MeasuredVariants() {
 		all = append(all, r.Variant(other.ID))
 	}
-	return r.labelAmong(v, all)
+	return r.LabelAmong(v, all)
 }
 
-func (r *Report) labelAmong(v *analysis.VariantSummary, others []*analysis.VariantSummary, ignored ...string) string {
+func (r *Report) LabelAmong(v *answer.VariantSummary, others []*answer.VariantSummary, ignored ...string) string {
 	axes := slices.DeleteFunc(r.VaryingAxes(), func(axis string) bool {
 		return slices.Contains(ignored, axis) || agreeOn(axis, v, others)
 	})
@@ -51,25 +51,14 @@ func (r *Report) labelAmong(v *analysis.VariantSummary, others []*analysis.Varia
 	case len(axes) == 1 && complete != "":
 		return complete
 	case v.Variant.Baseline:
-		return cmp.Or(unusual, baselineLabel)
+		return cmp.Or(unusual, phrase.BaselineLabel)
 	}
-	return cmp.Or(unusual, complete, defaultSettings)
+	return cmp.Or(unusual, complete, DefaultSettings)
 }
 
-// baselineLabel is the label of a baseline that has only the usual settings.
-const baselineLabel = "baseline"
-
-// inSentence adapts a label for use after a preposition.
-func inSentence(label string) string {
-	if label == baselineLabel {
-		return analysis.TheBaseline
-	}
-	return label
-}
-
-// sharedLabel names what one or more variants have in common, as far as it takes to tell them from
+// SharedLabel names what one or more variants have in common, as far as it takes to tell them from
 // the rest of the run. Of several settings that always change together, it names the first.
-func (r *Report) sharedLabel(variants ...*analysis.VariantSummary) string {
+func (r *Report) SharedLabel(variants ...*answer.VariantSummary) string {
 	first := &variants[0].Variant
 	var named []string
 	for _, axis := range r.unusualAxes(first, r.headingAxes(r.VaryingAxes(), variants)) {
@@ -81,22 +70,18 @@ func (r *Report) sharedLabel(variants ...*analysis.VariantSummary) string {
 	return r.withKindOfTime(first.Key(named...).Label(), variants)
 }
 
-// titleOf names a variant that is shown by itself. It returns "" if the run has no other.
-func (r *Report) titleOf(v *analysis.VariantSummary) string {
-	return cmp.Or(r.sharedLabel(v), r.Label(v))
+// TitleOf names a variant that is shown by itself. It returns "" if the run has no other.
+func (r *Report) TitleOf(v *answer.VariantSummary) string {
+	return cmp.Or(r.SharedLabel(v), r.Label(v))
 }
 
-// usualSettings states the settings that labels leave out. It is empty if there are none.
-func usualSettings(r *Report) doc.Paragraph {
+// UsualSettings returns the settings that labels leave out.
+func (r *Report) UsualSettings() param.Key {
 	usual := map[string]string{}
 	for _, axis := range r.VaryingAxes() {
 		usual[axis] = r.usualValue(axis)
 	}
-	settings := param.Select(usual, r.VaryingAxes()...).Flags()
-	if settings == "" {
-		return doc.Paragraph{}
-	}
-	return doc.Paragraph{Text: "Unless labeled otherwise: " + settings, Tone: doc.Soft}
+	return param.Select(usual, r.VaryingAxes()...)
 }
 
 // unusualAxes returns those of some axes in which a variant does not have the usual value.
@@ -142,17 +127,8 @@ func (r *Report) changeTogether(a, b string) bool {
 }
 
 // agreeOn reports whether all others have the same value of an axis as v.
-func agreeOn(axis string, v *analysis.VariantSummary, others []*analysis.VariantSummary) bool {
-	return !slices.ContainsFunc(others, func(other *analysis.VariantSummary) bool {
+func agreeOn(axis string, v *answer.VariantSummary, others []*answer.VariantSummary) bool {
+	return !slices.ContainsFunc(others, func(other *answer.VariantSummary) bool {
 		return other.Variant.Params[axis] != v.Variant.Params[axis]
 	})
-}
-
-// variantsOf returns the variants on a curve.
-func (r *Report) variantsOf(c *analysis.Curve) []*analysis.VariantSummary {
-	var variants []*analysis.VariantSummary
-	for _, p := range c.Points {
-		variants = append(variants, r.Variant(p.Variant))
-	}
-	return variants
 }

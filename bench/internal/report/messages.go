@@ -24,13 +24,11 @@ func WritesPerAppend(a results.Appends) string {
 	if a.Writes == 0 {
 		return ""
 	}
-	if writes := humanize.Number(meanWrites(a)); writes != humanize.Number(1) {
+	if writes := humanize.Number(a.MeanWrites()); writes != humanize.Number(1) {
 		return writes + " writes per append"
 	}
 	return "1 write per append"
 }
-
-func meanWrites(a results.Appends) float64 { return float64(a.Writes) / float64(a.Count) }
 
 // Recording reads the recording of the variant with the given ID from the run directory. It returns nil if
 // there is none, or if the file is missing or damaged.

@@ -12,3 +12,6 @@ type Appends struct {
 	// MaxPacedChunks is the largest number of entries into which chunking=paced has cut a write.
 	MaxPacedChunks int `json:"max_paced_chunks,omitempty"`
 }
+
+// MeanWrites returns the mean number of writes per append. Count must not be 0.
+func (a Appends) MeanWrites() float64 { return float64(a.Writes) / float64(a.Count) }

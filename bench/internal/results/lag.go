@@ -1,5 +1,7 @@
 package results
 
+import "raftlab/bench/internal/results/warning"
+
 // FollowerLag is the time series of how far one node was behind the leader.
 type FollowerLag struct {
 	// Node is the ID of the node.
@@ -18,12 +20,12 @@ func (t *Trial) LeftFollowerBehind() bool {
 
 // FollowerDoubt returns the warning that leaves it open whether all followers can keep up with the
 // trial's load, or nil.
-func (t *Trial) FollowerDoubt() *Warning {
+func (t *Trial) FollowerDoubt() *warning.Warning {
 	for i, w := range t.Warnings {
 		// A node that is still receiving its first snapshot may never catch up. One that returns from a
 		// fault had kept up before, and may have had no time under load since.
-		isStillJoining := w.Kind == WarnNotCaughtUp && t.Censored(MetricJoinKeys)
-		if w.Kind == WarnFollowerBehind || w.Kind == WarnFollowerStalled || isStillJoining {
+		isStillJoining := w.Kind == warning.NotCaughtUp && t.Censored(MetricJoinKeys)
+		if w.Kind == warning.FollowerBehind || w.Kind == warning.FollowerStalled || isStillJoining {
 			return &t.Warnings[i]
 		}
 	}

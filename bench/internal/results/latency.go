@@ -145,3 +145,9 @@ func (t *Trial) IncludeOverrun(rec *load.Recording) {
 		}
 	}
 }
+
+// IsFailedLatency reports whether a metric is a latency percentile and the value means that the
+// percentile falls on a failed operation.
+func IsFailedLatency(metric string, value float64) bool {
+	return IsLatency(metric) && value >= float64(FailedLatencyNs)
+}

@@ -25,7 +25,7 @@ func TestLookupsReportUnknownNames(t *testing.T) {
 	assert.Panics(t, func() { PluralOperation("") })
 
 	run := Run{Experiment: ExperimentInfo{Metric: "p99"}}
-	assert.EqualError(t, run.validate(), `metric "p99" must be recorded by its key, "p99-latency-ns"`)
+	assert.EqualError(t, run.Validate(), `metric "p99" must be recorded by its key, "p99-latency-ns"`)
 }
 
 // Half of a slow operation lies in the window, and so does half of its traffic.

@@ -131,3 +131,7 @@ func (t *Trial) LeaderCores() float64 {
 	}
 	return busiest / t.WindowS
 }
+
+// MinLargeValue is the mean size of a value, in bytes, from which curves and profiles relate the work to
+// megabytes and not to operations.
+const MinLargeValue = 32 << 10

@@ -43,6 +43,18 @@ func (r *Reads) Add(other Reads) {
 	r.ScannedKeys += other.ScannedKeys
 }
 
+// TotalReads returns the sum of the reads in a variant's trials, or in all trials if id is empty. It
+// includes invalid trials, because missing keys may be what made them invalid.
+func (r *Run) TotalReads(id string) Reads {
+	var total Reads
+	for i := range r.Trials {
+		if t := &r.Trials[i]; t.Kind != TrialProfile && (id == "" || t.Variant == id) {
+			total.Add(t.Reads)
+		}
+	}
+	return total
+}
+
 // FoundFraction returns the fraction of the gets and scans that found their key, and whether there were
 // any.
 func (r *Reads) FoundFraction() (float64, bool) {

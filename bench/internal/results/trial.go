@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"raftlab/bench/internal/results/warning"
 )
 
 // The kinds of trials.
@@ -62,7 +64,7 @@ type Trial struct {
 	// follower did not keep up.
 	Limit *Limit `json:"limit,omitempty"`
 	// Warnings describe anomalies that do not invalidate the trial.
-	Warnings Warnings `json:"warnings,omitempty"`
+	Warnings warning.List `json:"warnings,omitempty"`
 
 	// LoadS is how long the servers had been under the trial's load at the end of the window, in
 	// seconds. It includes the warm-up, but not the time between slices.
@@ -223,6 +225,20 @@ type Trial struct {
 
 // Failed returns the number of operations that returned an error or never finished.
 func (t *Trial) Failed() uint64 { return t.Errors + t.Unfinished }
+
+// SeriesInWindow returns the part of a trial's time series that lies within the measurement window. It
+// leaves out the drain and a truncated last interval. The result aliases t.Series.
+func (t *Trial) SeriesInWindow() []Point {
+	points := t.Series
+	for len(points) > 1 {
+		interval := points[1].OffsetS
+		if points[len(points)-1].OffsetS+0.9*interval <= t.WindowS {
+			break
+		}
+		points = points[:len(points)-1]
+	}
+	return points
+}
 
 // FilePrefix returns the beginning of the names of the trial's files, such as v01-r2.
 func (t *Trial) FilePrefix() string {

@@ -5,9 +5,9 @@ import (
 	"regexp"
 	"slices"
 
-	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/report/plot"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
@@ -71,7 +71,7 @@ func linesImage(e excerpt, lines ...line) (*chart.Image, error) {
 			ceilingNote = "Solid: measured on an emulated link."
 		}
 		c.AddSeries(measured)
-		c.X = report.CurveAxis(group.curve)
+		c.X = plot.CurveAxis(group.curve)
 		for _, label := range l.labels {
 			s := measured
 			if label.isCeiling {
@@ -93,7 +93,7 @@ func linesImage(e excerpt, lines ...line) (*chart.Image, error) {
 	}
 	c.Y = chart.Linear(headroom * chart.Highest(c.Series...))
 	c.Y.Format = func(y float64) string { return phrase.WithUnit(metric, stats.Estimate{Center: y}) }
-	img.Footer = footer(e.r, ceilingNote, report.ErrorBarCaption(c.Series))
+	img.Footer = footer(e.r, ceilingNote, plot.ErrorBarCaption(c.Series))
 	return img, nil
 }
 

@@ -10,7 +10,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/page"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/warning"
 	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/testsupport/golden"
 	"raftlab/bench/internal/testsupport/runtest"
@@ -56,7 +58,7 @@ func TestExcerptAgreesWithTerminal(t *testing.T) {
 			return -1
 		}
 		return c
-	}, report.Digest(r).Text()))
+	}, page.Digest(r).Text()))
 
 	table, err := newExcerpt(r).Table("MB/s")
 	require.NoError(t, err)
@@ -107,10 +109,10 @@ func TestNotesNameTheStore(t *testing.T) {
 	for _, v := range run.MeasuredVariants() {
 		if v.Params["target"] == "nats" {
 			nats = *v
-			run.TrialsOf(v.ID, results.TrialMeasured)[0].Warnings.Add(results.WarnElection.New())
+			run.TrialsOf(v.ID, results.TrialMeasured)[0].Warnings.Add(warning.Election.New())
 		}
 	}
-	run.Warnings.Add(results.WarnSpeedup.New("variant", nats.Name, "factor", "2.0x").About(nats.ID))
+	run.Warnings.Add(warning.Speedup.New("variant", nats.Name, "factor", "2.0x").About(nats.ID))
 	notes := strings.Join(newExcerpt(analyze(run)).Notes(), "\n")
 	assert.Contains(t, notes, "In 3 trials of NATS, a leader election occurred during the measurement window.")
 	assert.Regexp(t, `The variant “[^”]+, NATS” was not warmed up`, notes)

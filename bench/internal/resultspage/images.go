@@ -9,6 +9,7 @@ import (
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/report/tables"
 	"raftlab/bench/internal/results"
 )
 
@@ -25,7 +26,7 @@ func footer(r *report.Report, notes ...string) string {
 // barsImage draws the primary metric of each variant as a bar. It has a panel with its own scale for each
 // group of variants. It fails if there are no variants.
 func barsImage(e excerpt) (*chart.Image, error) {
-	metric := results.MetricByKey(report.PrimaryMetric(e.r))
+	metric := results.MetricByKey(tables.PrimaryMetric(e.r))
 	groups := e.groups
 	rows := allRows(groups)
 	if len(rows) == 0 {

@@ -5,12 +5,13 @@ import (
 	"maps"
 	"slices"
 
-	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/warning"
 )
 
 // Notes returns a sentence about the run's worst A/A control, if it has one with an interval, and one
@@ -32,12 +33,12 @@ func (e excerpt) Notes() []string {
 
 // mergeFailedReadBacks drops the errors of failed read-backs, which quote addresses that mean nothing
 // to the reader, and combines the warnings that then differ only in their trials.
-func mergeFailedReadBacks(warnings []results.Warning) []results.Warning {
-	var merged []results.Warning
+func mergeFailedReadBacks(warnings []warning.Warning) []warning.Warning {
+	var merged []warning.Warning
 	for _, w := range warnings {
-		if w.Kind == results.WarnReadBackFailed {
+		if w.Kind == warning.ReadBackFailed {
 			w.Values = nil
-			i := slices.IndexFunc(merged, func(other results.Warning) bool {
+			i := slices.IndexFunc(merged, func(other warning.Warning) bool {
 				return other.Kind == w.Kind && slices.Equal(other.Variants, w.Variants)
 			})
 			if i >= 0 {
@@ -51,7 +52,7 @@ func mergeFailedReadBacks(warnings []results.Warning) []results.Warning {
 }
 
 func describeControl(r *report.Report) string {
-	control := analysis.WorstControl(r.Summary.Controls)
+	control := answer.WorstControl(r.Summary.Controls)
 	if control == nil {
 		return ""
 	}
@@ -63,14 +64,14 @@ func describeControl(r *report.Report) string {
 }
 
 // isOmitted reports whether the page leaves a kind of warning out.
-func isOmitted(r *report.Report, kind results.WarningKind) bool {
+func isOmitted(r *report.Report, kind warning.Kind) bool {
 	switch kind {
-	case results.WarnControlDiffers, results.WarnControlInconclusive, results.WarnReadConsistency:
+	case warning.ControlDiffers, warning.ControlInconclusive, warning.ReadConsistency:
 		return true // the page describes the A/A control, and the guarantees of each store
-	case results.WarnErrors, results.WarnShortSliceErrors, results.WarnUnfinished, results.WarnInaccurateLatency:
+	case warning.Errors, warning.ShortSliceErrors, warning.Unfinished, warning.InaccurateLatency:
 		// These say only what any fault does, or concern latencies.
 		return r.Run.Design.IsAbout(results.MetricDowntime, results.MetricCatchUp)
-	case results.WarnNotCaughtUp:
+	case warning.NotCaughtUp:
 		return r.Run.Design.IsAbout(results.MetricDowntime) // those tables have no catch-up time
 	default:
 		return false
@@ -80,14 +81,14 @@ func isOmitted(r *report.Report, kind results.WarningKind) bool {
 // describeWarning states the fact of a warning for a reader who knows the variants by the names that
 // the page gives them, and who needs no advice on how to repeat the run. It returns "" if the page
 // omits the warning.
-func describeWarning(r *report.Report, w results.Warning) string {
+func describeWarning(r *report.Report, w warning.Warning) string {
 	if isOmitted(r, w.Kind) {
 		return ""
 	}
 	variant := describeSubject(r, w.Variants)
 	w.Values = maps.Clone(w.Values)
 	switch {
-	case w.Kind == results.WarnInvalidTrials:
+	case w.Kind == warning.InvalidTrials:
 		delete(w.Values, "trial") // the page does not list trials
 	case variant != "" && w.Values["variant"] != "":
 		w.Values["variant"] = variant

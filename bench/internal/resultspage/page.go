@@ -17,8 +17,8 @@ import (
 //go:embed results.md.tmpl
 var pageTemplate string
 
-// page is the data of the template, which calls its exported methods.
-type page struct {
+// builder is the data of the template, which calls its exported methods.
+type builder struct {
 	runs  runSet
 	files map[string][]byte // by path relative to the page
 }
@@ -31,7 +31,7 @@ func writePage(runsDir, outDir, templateText string) (disturbed []string, err er
 	if err != nil {
 		return nil, err
 	}
-	p := &page{runs: runSet{dir: runsDir}, files: map[string][]byte{}}
+	p := &builder{runs: runSet{dir: runsDir}, files: map[string][]byte{}}
 	var markdown bytes.Buffer
 	if err := tmpl.Execute(&markdown, p); err != nil {
 		return nil, err
@@ -51,7 +51,7 @@ func writePage(runsDir, outDir, templateText string) (disturbed []string, err er
 }
 
 // Run returns the results of the run with the given name.
-func (p *page) Run(name string) (excerpt, error) {
+func (p *builder) Run(name string) (excerpt, error) {
 	r, err := p.runs.load(name)
 	if err != nil {
 		return excerpt{}, err
@@ -60,7 +60,7 @@ func (p *page) Run(name string) (excerpt, error) {
 }
 
 // Provenance describes the machine and the builds of the runs, which the template must load first.
-func (p *page) Provenance() (provenance, error) {
+func (p *builder) Provenance() (provenance, error) {
 	if len(p.runs.reports) == 0 {
 		return provenance{}, errors.New("no run has been loaded")
 	}
@@ -69,21 +69,21 @@ func (p *page) Provenance() (provenance, error) {
 
 // Bars draws a bar for each variant of an excerpt, and returns the Markdown of the image, whose file has
 // the given name.
-func (p *page) Bars(e excerpt, name, title string) (string, error) {
+func (p *builder) Bars(e excerpt, name, title string) (string, error) {
 	return p.addImage(e, name, title, barsImage)
 }
 
 // Transports is like Bars, but draws a curve and its ceiling for each peer-transport.
-func (p *page) Transports(e excerpt, name, title string) (string, error) {
+func (p *builder) Transports(e excerpt, name, title string) (string, error) {
 	return p.addImage(e, name, title, transportsImage)
 }
 
 // Cliff is like Bars, but draws a curve for each codec.
-func (p *page) Cliff(e excerpt, name, title string) (string, error) {
+func (p *builder) Cliff(e excerpt, name, title string) (string, error) {
 	return p.addImage(e, name, title, cliffImage)
 }
 
-func (p *page) addImage(e excerpt, name, title string, draw func(excerpt) (*chart.Image, error)) (string, error) {
+func (p *builder) addImage(e excerpt, name, title string, draw func(excerpt) (*chart.Image, error)) (string, error) {
 	img, err := draw(e)
 	if err != nil {
 		return "", fmt.Errorf("draw %s: %w", name, err)

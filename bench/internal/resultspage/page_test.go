@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/rundir"
 	"raftlab/bench/internal/testsupport/runtest"
 )
 
@@ -46,7 +47,7 @@ func TestWritePage(t *testing.T) {
 	_, err := writePage(runs, out, pageOfTwoRuns)
 	require.NoError(t, err)
 
-	run, err := results.ReadRun(filepath.Join(runs, "first"))
+	run, err := rundir.Read(filepath.Join(runs, "first"))
 	require.NoError(t, err)
 	page := readFile(t, out, "results.md")
 	assert.True(t, strings.HasPrefix(page, run.Environment.Commit), page)

@@ -8,12 +8,12 @@ import (
 	"strconv"
 	"strings"
 
-	"raftlab/bench/internal/analysis"
-	"raftlab/bench/internal/judge"
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/overview"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/report/tables"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
@@ -22,7 +22,7 @@ import (
 type variantGroup struct {
 	conditions []string // phrases for the load and the hardware
 	rows       []variantRow
-	curve      *analysis.Curve // nil unless the variants form one
+	curve      *answer.Curve // nil unless the variants form one
 }
 
 func (g *variantGroup) isSimulated() bool { return g.rows[0].Variant.IsSimulated() }
@@ -43,11 +43,11 @@ func sharedConditions(groups []variantGroup) []string {
 
 // variantRow is a variant with the cells that identify it. All rows of a run have the same labels.
 type variantRow struct {
-	analysis.VariantSummary
-	change     analysis.Comparison // with its baseline; zero if there is none
-	labels     []doc.Property      // the heading of each cell, and its text
-	isBaseline bool                // of the other rows in its group
-	ceiling    *variantRow         // its simulation; see [excerpt.WithCeiling]
+	answer.VariantSummary
+	change     answer.Comparison // with its baseline; zero if there is none
+	labels     []doc.Property    // the heading of each cell, and its text
+	isBaseline bool              // of the other rows in its group
+	ceiling    *variantRow       // its simulation; see [excerpt.WithCeiling]
 }
 
 // groupsOf returns a group for each result, with its variants in the order of the experiment.
@@ -57,7 +57,7 @@ func groupsOf(r *report.Report) []variantGroup {
 	for i := range r.Answer.Results {
 		result := &r.Answer.Results[i]
 		group := variantGroup{conditions: describeConditions(r, result.Conditions)}
-		covers := func(c analysis.Curve) bool { return c.Covers(result.Variants()) }
+		covers := func(c answer.Curve) bool { return c.Covers(result.Variants()) }
 		if j := slices.IndexFunc(r.Summary.Curves, covers); j >= 0 {
 			group.curve = &r.Summary.Curves[j]
 		}
@@ -75,7 +75,7 @@ func groupsOf(r *report.Report) []variantGroup {
 	var healthy, faulty []variantRow
 	for _, group := range groups {
 		for _, row := range group.rows {
-			row.change = analysis.Comparison{}
+			row.change = answer.Comparison{}
 			row.isBaseline = false
 			if !row.Variant.HasEvents() {
 				healthy = append(healthy, row)
@@ -87,7 +87,7 @@ func groupsOf(r *report.Report) []variantGroup {
 	return []variantGroup{{conditions: describeConditions(r, nil), rows: append(healthy, faulty...)}}
 }
 
-func newRow(r *report.Report, id string, result *judge.Result) variantRow {
+func newRow(r *report.Report, id string, result *answer.Result) variantRow {
 	row := variantRow{VariantSummary: *r.Variant(id), change: *r.ComparisonOf(id)}
 	row.labels = variantLabels(r, &row.Variant)
 	row.isBaseline = id == result.Baseline && len(result.Rows) > 1
@@ -117,9 +117,9 @@ func intervalHeadingOf(rows []variantRow, metric string) string {
 }
 
 // comparisonBy returns the comparison of the row with its baseline by a metric, or nil.
-func (row *variantRow) comparisonBy(metric string) *analysis.Comparison {
-	all := append([]analysis.Comparison{row.change}, row.change.ByOperation...)
-	i := slices.IndexFunc(all, func(c analysis.Comparison) bool {
+func (row *variantRow) comparisonBy(metric string) *answer.Comparison {
+	all := append([]answer.Comparison{row.change}, row.change.ByOperation...)
+	i := slices.IndexFunc(all, func(c answer.Comparison) bool {
 		// A curve shows the throughput of large values in MB/s, which changes as ops/s does.
 		return c.Metric == metric || c.Metric == results.MetricThroughput && metric == results.MetricBytesPerSecond
 	})
@@ -131,7 +131,7 @@ func (row *variantRow) comparisonBy(metric string) *analysis.Comparison {
 
 // formatChange gives a significant change by its size, and any other by its verdict. Both are
 // followed by the confidence interval. Stores are compared by factors, as in their headline.
-func formatChange(r *report.Report, c *analysis.Comparison) string {
+func formatChange(r *report.Report, c *answer.Comparison) string {
 	size := phrase.Delta(c.Ratio)
 	bounds := phrase.DeltaBounds(c.Ratio)
 	if r.Run.ComparesStores() && c.Ratio.HasInterval() {
@@ -234,8 +234,8 @@ func columnsOf(r *report.Report, rows []variantRow, metrics []string) ([]column,
 		})
 	}
 	for i, metric := range metrics {
-		if metric == report.LimitHeading {
-			add(metric, false, func(row *variantRow) string { return report.LimitCell(&row.VariantSummary).Text })
+		if metric == tables.LimitHeading {
+			add(metric, false, func(row *variantRow) string { return tables.LimitCell(&row.VariantSummary).Text })
 			continue
 		}
 		c, err := metricNamed(metric)
@@ -295,11 +295,11 @@ func (g *variantGroup) cells(columns []column) [][]string {
 }
 
 // cell returns the row's value in a column. It is empty if the variant failed.
-func (row *variantRow) cell(c *results.Metric) report.Cell {
+func (row *variantRow) cell(c *results.Metric) tables.Cell {
 	if row.Failed {
-		return report.Cell{}
+		return tables.Cell{}
 	}
-	return report.MetricCell(&row.VariantSummary, c.Key)
+	return tables.MetricCell(&row.VariantSummary, c.Key)
 }
 
 func changeCell(r *report.Report, row *variantRow, metric string) string {

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/humanize"
-	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report"
@@ -124,7 +124,7 @@ var (
 // headings.
 func variantLabels(r *report.Report, v *results.Variant) []doc.Property {
 	compared := slices.DeleteFunc(r.VaryingAxes(), func(axis string) bool {
-		return slices.ContainsFunc(r.Answer.Results, func(result judge.Result) bool {
+		return slices.ContainsFunc(r.Answer.Results, func(result answer.Result) bool {
 			return result.Conditions[axis] != ""
 		})
 	})

@@ -6,25 +6,26 @@ import (
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/lab/fault"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/warning"
 	"raftlab/kv/node"
 )
 
 // auditBuild returns warnings about the build of this program.
-func auditBuild(env *results.Environment) results.Warnings {
-	var warnings results.Warnings
+func auditBuild(env *results.Environment) warning.List {
+	var warnings warning.List
 	if env.Dirty == "true" {
-		warnings.Add(results.WarnDirtyBuild.New())
+		warnings.Add(warning.DirtyBuild.New())
 	}
 	if env.Race {
-		warnings.Add(results.WarnRaceBuild.New())
+		warnings.Add(warning.RaceBuild.New())
 	}
 	return warnings
 }
 
 // auditReads returns a warning for each pair of targets whose gets are compared although they have
 // different consistency levels.
-func auditReads(m *experiment.Matrix) results.Warnings {
-	var warnings results.Warnings
+func auditReads(m *experiment.Matrix) warning.List {
+	var warnings warning.List
 	for _, v := range m.Variants {
 		baselineVariant := m.Variant(m.Design.GroupOf(v.ID).Baseline)
 		if baselineVariant == nil || v.Role != results.RoleMeasured {
@@ -37,7 +38,7 @@ func auditReads(m *experiment.Matrix) results.Warnings {
 		if !bothRead || !comparesStores || own.Client.Read == baseline.Client.Read {
 			continue
 		}
-		warnings.Add(results.WarnReadConsistency.New("target", own.Target, "read", own.Client.Read,
+		warnings.Add(warning.ReadConsistency.New("target", own.Target, "read", own.Client.Read,
 			"baseline", baseline.Target, "baseline_read", baseline.Client.Read))
 	}
 	return warnings
@@ -50,11 +51,11 @@ func hasKnownConsistency(s *experiment.Settings) bool {
 }
 
 // auditEvents returns a warning for each script after which acknowledged writes cannot be read back.
-func auditEvents(m *experiment.Matrix) results.Warnings {
-	var warnings results.Warnings
+func auditEvents(m *experiment.Matrix) warning.List {
+	var warnings warning.List
 	for i := range m.Variants {
 		if s := &m.Variants[i].Settings; fault.LosesQuorum(s) && s.Node.Storage != node.StorageWAL {
-			warnings.Add(results.WarnNoQuorum.New("events", fmt.Sprintf("%q", s.Events)))
+			warnings.Add(warning.NoQuorum.New("events", fmt.Sprintf("%q", s.Events)))
 		}
 	}
 	return warnings

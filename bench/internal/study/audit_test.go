@@ -11,6 +11,7 @@ import (
 
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/warning"
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/compare"
 	"raftlab/bench/internal/testsupport/labtest"
@@ -53,6 +54,6 @@ func TestEventsThatLeaveNoQuorum(t *testing.T) {
 	for storage, warns := range map[string]bool{"memory": true, "wal": false} {
 		s := newRunner(t, "fixed: {storage: "+storage+", events: kill 1 at 0s; kill 2 at 1ms}\n")
 		new(labtest.Lab).Run(t, s)
-		assert.Equal(t, warns, s.Run.Warnings.Has(results.WarnNoQuorum), storage)
+		assert.Equal(t, warns, s.Run.Warnings.Has(warning.NoQuorum), storage)
 	}
 }

@@ -8,7 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/analysis/cputime"
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/lab"
 	"raftlab/bench/internal/lab/profile"
@@ -110,7 +111,7 @@ func (r *Repetitions) profileJobs() []lab.Job {
 		options := &profile.Options{
 			Dir:    profileDir(measured),
 			Kind:   r.Options.ProfileKind,
-			Window: r.profileWindow(v, analysis.LeaderCores(runner.Run, id)),
+			Window: r.profileWindow(v, cputime.LeaderCores(runner.Run, id)),
 		}
 		job := lab.Job{Variant: v, Kind: results.TrialProfile, Profile: options}
 		if !runner.Experiment.IsExplicit("profile-duration") { // the end of a catch-up must not cut a given length short
@@ -125,7 +126,7 @@ func (r *Repetitions) profileJobs() []lab.Job {
 var unsafeInPath = regexp.MustCompile(`[^\w=@+.-]+`)
 
 // profileDir returns the directory for a variant's profiles, such as pprof/v02-batching=none.
-func profileDir(v *analysis.VariantSummary) string {
+func profileDir(v *answer.VariantSummary) string {
 	var parts []string
 	for _, f := range v.Key { // without the units and notes of a flag
 		parts = append(parts, strings.TrimPrefix(f.Name+"="+f.Value, "="))

@@ -15,6 +15,7 @@ import (
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/lab"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/warning"
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/compare"
 	"raftlab/bench/internal/testsupport/labtest"
@@ -126,12 +127,12 @@ func TestLimitIsReportedAtOnceUnlessItIsTheSubject(t *testing.T) {
 
 func TestSingleRepetitionIsWarnedOfOnlyIfChosen(t *testing.T) {
 	r := newRunner(t, "chunking-short")
-	assert.False(t, r.Plan().Warnings.Has(results.WarnFewRepetitions))
+	assert.False(t, r.Plan().Warnings.Has(warning.FewRepetitions))
 
 	e, m := expandWith(t, "chunking-short")
 	require.NoError(t, e.SetMeasure("repetitions", strconv.Itoa(e.Measure.Repetitions)))
 	r = study.NewRunner(compare.Study{}, study.NewRun(e, m), e, m)
-	assert.True(t, r.Plan().Warnings.Has(results.WarnFewRepetitions))
+	assert.True(t, r.Plan().Warnings.Has(warning.FewRepetitions))
 }
 
 // A batch with an invalid trial is retried, twice per run at most. All its trials stay on record,
@@ -260,6 +261,6 @@ func TestSimulationIsRetriedOnlyIfItDependsOnTheMachine(t *testing.T) {
 func TestFewRepetitionsWarnOnlyIfVariantsAreCompared(t *testing.T) {
 	for axis, isWarning := range map[string]bool{"tick": true, "link-delay": false} {
 		plan := newRunner(t, "vary: {"+axis+": [1ms, 5ms]}\nmeasure: {repetitions: 1}").Plan()
-		assert.Equal(t, isWarning, plan.Warnings.Has(results.WarnFewRepetitions), axis)
+		assert.Equal(t, isWarning, plan.Warnings.Has(warning.FewRepetitions), axis)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/lab"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/rundir"
 	"raftlab/kv/setting"
 )
 
@@ -34,7 +35,7 @@ type Runner struct {
 
 	// These are set when the run starts.
 	lab      Lab
-	dir      *results.RunDir
+	dir      *rundir.Dir
 	observer Observer
 	clock    clock
 	jobs     []lab.Job // of the plan, in order
@@ -100,7 +101,7 @@ func (r *Runner) Execute(ctx context.Context, cfg lab.Config, observer Observer)
 }
 
 // Simulate is like Execute with a lab that needs no closing, such as a fake one.
-func (r *Runner) Simulate(ctx context.Context, l Lab, dir *results.RunDir, observer Observer) error {
+func (r *Runner) Simulate(ctx context.Context, l Lab, dir *rundir.Dir, observer Observer) error {
 	defer dir.Close()
 	r.begin(dir, observer)
 	r.lab = l
@@ -109,7 +110,7 @@ func (r *Runner) Simulate(ctx context.Context, l Lab, dir *results.RunDir, obser
 
 // begin completes the record with its variants, its plan, and the warnings that are known before the
 // first trial.
-func (r *Runner) begin(dir *results.RunDir, observer Observer) {
+func (r *Runner) begin(dir *rundir.Dir, observer Observer) {
 	r.dir = dir
 	r.observer = observer
 	run := r.Run

@@ -6,6 +6,7 @@ import (
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/lab"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/warning"
 )
 
 // Schedule decides what one run measures, and in which order.
@@ -28,7 +29,7 @@ type Plan struct {
 	// Note, if not empty, tells the user why the run may need fewer trials.
 	Note string
 	// Warnings say what the plan cannot show. They are recorded with the run.
-	Warnings results.Warnings
+	Warnings warning.List
 }
 
 // Lab is what a runner needs from a [lab.Lab], which documents the method. Package labtest has one

@@ -5,8 +5,7 @@ package study
 import (
 	"fmt"
 
-	"raftlab/bench/internal/analysis"
-	"raftlab/bench/internal/judge"
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/cli"
@@ -22,7 +21,7 @@ type Study interface {
 	Schedule(r *Runner) Schedule
 
 	// Analyze estimates the metrics of a run, which may be incomplete, and answers its question.
-	Analyze(run *results.Run) (analysis.Summary, judge.Answer)
+	Analyze(run *results.Run) (answer.Summary, answer.Answer)
 	// Findings puts the analysis into words. Every field of r but Findings is set.
 	Findings(r *report.Report) report.Findings
 

@@ -14,8 +14,9 @@ import (
 	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
+	"raftlab/bench/internal/report/page"
 	"raftlab/bench/internal/report/phrase"
-	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/rundir"
 	"raftlab/bench/internal/study/all"
 )
 
@@ -25,7 +26,7 @@ const maxDetailedRuns = 20
 
 // indexPage lists the runs in root that match a query, newest first.
 func indexPage(root, query string) (doc.Document, error) {
-	dirs, err := results.ListRuns(root)
+	dirs, err := rundir.List(root)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return doc.Document{}, err
 	}
@@ -71,7 +72,7 @@ func noRuns(query string) []doc.Block {
 // reportURL returns the link from the index to a report. It escapes # and ?, which would end the
 // path.
 func reportURL(name string) string {
-	return "./runs/" + (&url.URL{Path: name}).EscapedPath() + "/" + report.HTMLFile
+	return "./runs/" + (&url.URL{Path: name}).EscapedPath() + "/" + page.HTMLFile
 }
 
 // entry is one run in the index. It has either a report or an error.
@@ -127,7 +128,7 @@ func (e *entry) section() doc.Section {
 		Link:     reportURL(e.name),
 		Blocks: []doc.Block{
 			doc.Paragraph{Text: run.Experiment.Question},
-			report.SimulationBanner(e.report),
+			page.SimulationBanner(e.report),
 			status(e.report),
 			doc.Properties{Layout: doc.Inline, Items: properties},
 		},
@@ -137,7 +138,7 @@ func (e *entry) section() doc.Section {
 // status gives the progress of a run, or its conclusions once it has ended.
 func status(r *report.Report) doc.Block {
 	if r.Progress != nil {
-		progress := report.Progress(r)
+		progress := page.Progress(r)
 		progress.Title = "Running"
 		return progress
 	}
@@ -146,9 +147,9 @@ func status(r *report.Report) doc.Block {
 		blocks = append(blocks, doc.Conclusions{{Conditions: c.Conditions, Text: c.Text}})
 	}
 	if len(blocks) == 0 {
-		blocks = doc.Paragraphs(report.NoResult)
+		blocks = doc.Paragraphs(page.NoResult)
 	}
-	return doc.InFull(append(blocks, report.Shortfalls(r))...)
+	return doc.InFull(append(blocks, page.Shortfalls(r))...)
 }
 
 // workload summarizes what a run measured: its targets, and the settings that they share.

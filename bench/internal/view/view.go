@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 
 	"raftlab/bench/internal/overview"
-	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
-	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/report/page"
+	"raftlab/bench/internal/results/rundir"
 	"raftlab/bench/internal/study/all"
 )
 
@@ -38,12 +38,12 @@ func NewHandler(root string) http.Handler {
 		}
 		servePage(w, page)
 	})
-	mux.HandleFunc("GET /runs/{run}/"+report.HTMLFile, func(w http.ResponseWriter, req *http.Request) {
+	mux.HandleFunc("GET /runs/{run}/"+page.HTMLFile, func(w http.ResponseWriter, req *http.Request) {
 		serveReport(w, root, req.PathValue("run"))
 	})
-	mux.HandleFunc("GET /runs/{overview}/{run}/"+report.HTMLFile, func(w http.ResponseWriter, req *http.Request) {
+	mux.HandleFunc("GET /runs/{overview}/{run}/"+page.HTMLFile, func(w http.ResponseWriter, req *http.Request) {
 		name := req.PathValue("overview")
-		if !isPathElement(name) || !results.IsOverview(filepath.Join(root, name)) {
+		if !isPathElement(name) || !rundir.IsOverview(filepath.Join(root, name)) {
 			notFound(w)
 			return
 		}
@@ -68,9 +68,9 @@ func serveReport(w http.ResponseWriter, parent, name string) {
 	switch dir := filepath.Join(parent, name); {
 	case !isPathElement(name):
 		notFound(w)
-	case results.IsOverview(dir):
+	case rundir.IsOverview(dir):
 		serveOverview(w, dir)
-	case results.IsRun(dir):
+	case rundir.IsRun(dir):
 		serveRun(w, dir)
 	default:
 		notFound(w)
@@ -98,11 +98,11 @@ func serveRun(w http.ResponseWriter, dir string) {
 		return
 	}
 	if r.Progress == nil {
-		servePage(w, report.Page(r))
+		servePage(w, page.Full(r))
 		return
 	}
 	w.Header().Set("Refresh", "2")
-	page := report.ProgressPage(r)
+	page := page.InProgress(r)
 	page.Preface = []doc.Block{doc.Paragraph{
 		Text: "All runs · " + r.Run.Experiment.Name, Tone: doc.Soft, Link: "../../", LinkText: "All runs",
 	}}

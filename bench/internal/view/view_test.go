@@ -21,6 +21,7 @@ import (
 
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/rundir"
 	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/testsupport/runtest"
 )
@@ -153,7 +154,7 @@ func TestIndexOfManyRuns(t *testing.T) {
 	root := t.TempDir()
 	for minute := range 51 {
 		truncated := fmt.Sprintf(`{"experiment": {"name": "x"}, "started": "2026-01-01T00:%02d:00Z", "trials": [`, minute)
-		writeFile(t, filepath.Join(root, fmt.Sprintf("run%02d", minute), results.RunFile), truncated)
+		writeFile(t, filepath.Join(root, fmt.Sprintf("run%02d", minute), rundir.RunFile), truncated)
 	}
 	index := serve(t, root, "/").Body.String()
 	assert.Equal(t, maxDetailedRuns, strings.Count(index, "This run cannot be read."))
@@ -167,7 +168,7 @@ func TestIndexOfManyRuns(t *testing.T) {
 // because rendering the index would take CPU time from the run.
 func TestRunInProgress(t *testing.T) {
 	root := t.TempDir()
-	dir, err := results.CreateRunDir(filepath.Join(root, "now"))
+	dir, err := rundir.Create(filepath.Join(root, "now"))
 	require.NoError(t, err)
 	run := runtest.Planned(runtest.Chunking())
 	run.Complete = false
@@ -214,13 +215,13 @@ func TestPathTraversal(t *testing.T) {
 func TestOverviewIsServed(t *testing.T) {
 	root := t.TempDir()
 	dir := filepath.Join(root, "20261123-103000-overview-1f0c")
-	require.NoError(t, results.CreateOverviewDir(dir))
+	require.NoError(t, rundir.CreateOverview(dir))
 	prefix := "/runs/" + filepath.Base(dir)
 	assert.Contains(t, serve(t, root, prefix+"/report.html").Body.String(), "no results yet")
 
 	run := runtest.Quick()
 	runtest.Save(t, filepath.Join(dir, "throughput"), run)
-	require.NoError(t, results.LinkLatest(dir))
+	require.NoError(t, rundir.LinkLatest(dir))
 	index := serve(t, root, "/").Body.String()
 	assert.Contains(t, index, prefix+"/report.html")
 	assert.Equal(t, 1, strings.Count(index, "/throughput/report.html"), "the link must not list the runs again")
@@ -232,7 +233,7 @@ func TestOverviewIsServed(t *testing.T) {
 	}
 
 	for _, name := range []string{"latest", "1f0c", dir} {
-		found, err := results.FindRun(root, name)
+		found, err := rundir.Find(root, name)
 		require.NoError(t, err)
 		assert.Equal(t, dir, found, name)
 	}

@@ -18,7 +18,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/raftbench"
 )
@@ -75,7 +75,7 @@ func measurePreset(t *testing.T, s scenario) measurement {
 	var stdout, stderr bytes.Buffer
 	require.Zero(t, raftbench.Run(t.Context(), args, &stdout, &stderr), &stderr)
 
-	var summary analysis.Summary
+	var summary answer.Summary
 	require.NoError(t, json.Unmarshal(stdout.Bytes(), &summary))
 	require.Len(t, summary.Variants, 1)
 	metrics := summary.Variants[0].Metrics

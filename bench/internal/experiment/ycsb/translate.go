@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/warning"
 )
 
 // The Java class of the core workloads, in current releases and in those before 0.17, and their
@@ -59,14 +59,14 @@ func Parse(text string) (*Workload, error) {
 func (t *translation) addWarnings() {
 	for _, name := range []string{"operationcount", "maxexecutiontime"} {
 		if t.has(name) && t.integer(name, 0) > 0 {
-			t.Warnings.Add(results.WarnWorkloadLength.New("property", t.origin(name)))
+			t.Warnings.Add(warning.WorkloadLength.New("property", t.origin(name)))
 		}
 	}
 	if t.has("writeallfields") && t.oneOf("writeallfields", "true", "false") == "false" {
-		t.Warnings.Add(results.WarnWorkloadFields.New("property", t.origin("writeallfields")))
+		t.Warnings.Add(warning.WorkloadFields.New("property", t.origin("writeallfields")))
 	}
 	if len(t.others) > 0 {
-		t.Warnings.Add(results.WarnWorkloadIgnored.New("properties", strings.Join(t.others, ", ")))
+		t.Warnings.Add(warning.WorkloadIgnored.New("properties", strings.Join(t.others, ", ")))
 	}
 }
 

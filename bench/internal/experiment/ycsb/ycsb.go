@@ -15,7 +15,7 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/warning"
 )
 
 // Workload is a YCSB workload in terms of raftbench.
@@ -23,7 +23,7 @@ type Workload struct {
 	// Settings holds all settings that the workload determines. Their limits have not been checked.
 	Settings []Setting
 	// Warnings tell the user about properties that have been accepted although they have no effect.
-	Warnings results.Warnings
+	Warnings warning.List
 }
 
 // Setting is the value of one raftbench setting.

@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"raftlab/bench/internal/experiment"
-	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/warning"
 )
 
 // Store manages the keys that one run writes to an external cluster. Each key starts with the run's
@@ -75,13 +75,13 @@ func (s *Store) deleteCurrent(ctx context.Context) error {
 
 // CleanUp deletes the keys that are still in the cluster, even if ctx is done. If that fails, it tells
 // the user how to delete them, and returns that warning.
-func (s *Store) CleanUp(ctx context.Context) results.Warnings {
+func (s *Store) CleanUp(ctx context.Context) warning.List {
 	err := s.deleteCurrent(ctx)
 	if err == nil {
 		return nil
 	}
-	warning := results.WarnKeysLeft.New(
+	w := warning.KeysLeft.New(
 		"error", err, "prefix", s.prefix, "keys", s.current.written.All.Len(), "command", s.deleteCommand())
-	s.notify(warning.String()) // a run without results prints no report, and so no warnings
-	return results.Warnings{warning}
+	s.notify(w.String()) // a run without results prints no report, and so no warnings
+	return warning.List{w}
 }

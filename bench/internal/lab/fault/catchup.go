@@ -14,6 +14,7 @@ import (
 	"raftlab/bench/internal/lab/lag"
 	"raftlab/bench/internal/lab/testbed"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/warning"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 )
 
@@ -240,7 +241,7 @@ func (inj *Injector) recordCatchUps(t *results.Trial) {
 		t.CensoredMetrics = append(t.CensoredMetrics, results.MetricCatchUp)
 	}
 	if timeCensored && !t.Stopped {
-		t.Warnings.Add(results.WarnNotCaughtUp.New())
+		t.Warnings.Add(warning.NotCaughtUp.New())
 	}
 	if joinCensored {
 		t.CensoredMetrics = append(t.CensoredMetrics, results.MetricJoinBytes, results.MetricJoinKeys)

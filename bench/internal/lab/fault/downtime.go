@@ -6,6 +6,7 @@ import (
 
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/warning"
 )
 
 // MeasureDowntime records the longest outage since the first planned event, for each operation type
@@ -19,7 +20,7 @@ func MeasureDowntime(t *results.Trial, rec *load.Recording, operationTypes []str
 		return
 	}
 	if len(rec.Completions) == 0 {
-		t.Warnings.Add(results.WarnDowntimeUnknown.New())
+		t.Warnings.Add(warning.DowntimeUnknown.New())
 		return
 	}
 
@@ -52,7 +53,7 @@ func MeasureDowntime(t *results.Trial, rec *load.Recording, operationTypes []str
 		t.CensoredMetrics = append(t.CensoredMetrics, results.MetricDowntime)
 	}
 	if isCensored && !rec.Interrupted { // an interrupted load does not wait for a recovery
-		t.Warnings.Add(results.WarnNotRecovered.New("timeout", rec.Config.RecoveryTimeout))
+		t.Warnings.Add(warning.NotRecovered.New("timeout", rec.Config.RecoveryTimeout))
 	}
 	t.DowntimeNs = int64(longest.length)
 	t.DowntimeStartS = longest.start.Seconds()

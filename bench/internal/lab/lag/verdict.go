@@ -8,6 +8,7 @@ import (
 
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/warning"
 )
 
 const (
@@ -43,7 +44,7 @@ func (e *Error) Error() string { return fmt.Sprintf("node %d %s", e.Node, e.evid
 // keeps up, however slow these are.
 func (m *Monitor) Judge(
 	ctx context.Context, patience, latency time.Duration,
-) (errs []*Error, warnings results.Warnings) {
+) (errs []*Error, warnings warning.List) {
 	m.mu.Lock()
 	marks := map[*track]int{} // the number of readings so far of each running node
 	for _, n := range m.cfg.Nodes.Nodes() {
@@ -92,7 +93,7 @@ func (p *Period) awaitsAnotherSnapshot() bool {
 
 // judgePeriod returns an error if a node's last period shows that it cannot keep up with the load. If
 // the period only raises a doubt, it adds a warning.
-func (m *Monitor) judgePeriod(p *Period, latency time.Duration, warnings *results.Warnings) *Error {
+func (m *Monitor) judgePeriod(p *Period, latency time.Duration, warnings *warning.List) *Error {
 	loaded := until(p.readings(), m.loadEnd)
 	if p.hasEnded() || len(loaded) == 0 {
 		return nil
@@ -143,7 +144,7 @@ func (m *Monitor) judgePeriod(p *Period, latency time.Duration, warnings *result
 		return err
 	case !isCatchingUp && m.cfg.TrailsByChance != nil && m.cfg.TrailsByChance(id):
 		if finalLag > m.tolerance() {
-			w := results.WarnFollowerTrails.New()
+			w := warning.FollowerTrails.New()
 			w.Estimate.Center = finalLag.Seconds()
 			warnings.Add(w)
 		}
@@ -155,9 +156,9 @@ func (m *Monitor) judgePeriod(p *Period, latency time.Duration, warnings *result
 			humanize.Latency(finalLag))
 		return err
 	case snapshots > 1:
-		warnings.Add(results.WarnRepeatedSnapshots.New("node", id))
+		warnings.Add(warning.RepeatedSnapshots.New("node", id))
 	case isBehind && finalLag > maxLag && !isCatchingUp: // a catch-up has a warning of its own
-		warnings.Add(results.WarnFollowerBehind.New("node", id, "lag", humanize.Latency(m.tolerance())))
+		warnings.Add(warning.FollowerBehind.New("node", id, "lag", humanize.Latency(m.tolerance())))
 	}
 	return nil
 }

@@ -24,6 +24,8 @@ import (
 	"raftlab/bench/internal/lab/generator"
 	"raftlab/bench/internal/lab/testbed"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/rundir"
+	"raftlab/bench/internal/results/warning"
 	"raftlab/internal/process"
 )
 
@@ -58,7 +60,7 @@ var errOwnCPUProfile = errors.New("--profile cpu is profiling the same process; 
 // window begins, Finish after the load, and Close in any case.
 type Profiler struct {
 	options     *Options
-	dir         *results.RunDir
+	dir         *rundir.Dir
 	nodes       *cluster.Cluster
 	self        string            // see Processes
 	baseURLs    map[string]string // URLs of the debug ports, by process name
@@ -93,7 +95,7 @@ func (c capture) writeTo(w io.Writer) error {
 
 // New prepares to profile the processes of a trial. So that this process can be profiled in the same
 // way as the nodes, it serves pprof over HTTP until Close is called.
-func New(ctx context.Context, options *Options, processes Processes, dir *results.RunDir) (*Profiler, error) {
+func New(ctx context.Context, options *Options, processes Processes, dir *rundir.Dir) (*Profiler, error) {
 	bed := processes.Servers
 	p := &Profiler{
 		options:  options,
@@ -301,7 +303,7 @@ func (p *Profiler) saveCaptures(t *results.Trial) {
 			}
 		}
 		if cause != nil {
-			t.Warnings.Add(results.WarnProfileFailed.New("profile", failed, "process", name, "error", cause))
+			t.Warnings.Add(warning.ProfileFailed.New("profile", failed, "process", name, "error", cause))
 		}
 	}
 	slices.Sort(t.Profiles)

@@ -22,6 +22,7 @@ import (
 
 	"raftlab/bench/internal/analysis/cpuprofile"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/rundir"
 	"raftlab/internal/process"
 )
 
@@ -53,7 +54,7 @@ func TestProfilesFollowTheLeader(t *testing.T) {
 		{stages: results.Stages{Leader: 3}, dirOfNode2: "follower-2", wantProblem: "the leader, node3, has no pprof"},
 		{stages: results.Stages{InvalidReason: "it changed"}, dirOfNode2: "node2", wantProblem: "for the whole window"},
 	} {
-		dir, err := results.CreateRunDir(t.TempDir())
+		dir, err := rundir.Create(t.TempDir())
 		require.NoError(t, err)
 		t.Cleanup(dir.Close)
 		p := &Profiler{
@@ -84,7 +85,7 @@ func TestProfilesFollowTheLeader(t *testing.T) {
 // newProfiler returns a profiler of one node, whose debug port is served by handler.
 func newProfiler(t *testing.T, options *Options, handler http.HandlerFunc) *Profiler {
 	t.Helper()
-	dir, err := results.CreateRunDir(t.TempDir())
+	dir, err := rundir.Create(t.TempDir())
 	require.NoError(t, err)
 	t.Cleanup(dir.Close)
 	server := httptest.NewServer(handler)

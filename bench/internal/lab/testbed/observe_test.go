@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/rundir"
 	"raftlab/bench/target"
 )
 
@@ -48,7 +48,7 @@ func TestQuoteIgnoresTheShutdown(t *testing.T) {
 		require.NoError(t, p.Kill())
 		return cluster.Adopt(nil, []*cluster.Process{p}, nil)
 	}
-	run, err := results.CreateRunDir(t.TempDir())
+	run, err := rundir.Create(t.TempDir())
 	require.NoError(t, err)
 	defer run.Close()
 	dataDir, err := run.CreateTempDir()

@@ -12,6 +12,8 @@ import (
 	"raftlab/bench/internal/lab/history"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/rundir"
+	"raftlab/bench/internal/results/warning"
 )
 
 // maxVisualizations is the maximum number of nonlinearizable histories per trial that are saved as
@@ -84,8 +86,8 @@ func historiesByKey(rec *load.Recording) map[int]*load.History {
 
 // Histories records in the trial whether its histories are linearizable, and saves those that
 // are not in the run directory. These are violations. A file
-// that cannot be saved does not change the verdict; see [results.RunDir.Err].
-func Histories(t *results.Trial, dir *results.RunDir, rec *load.Recording, timeout time.Duration) {
+// that cannot be saved does not change the verdict; see [rundir.Dir.Err].
+func Histories(t *results.Trial, dir *rundir.Dir, rec *load.Recording, timeout time.Duration) {
 	result := history.Check(rec.Histories, timeout)
 	check := &results.HistoryCheck{
 		Keys:            result.Keys,
@@ -96,7 +98,7 @@ func Histories(t *results.Trial, dir *results.RunDir, rec *load.Recording, timeo
 	}
 	t.Histories = check
 	if check.Inconclusive > 0 {
-		t.Warnings.Add(results.WarnUncheckedHistories.New(
+		t.Warnings.Add(warning.UncheckedHistories.New(
 			"unchecked", check.Inconclusive, "total", check.Keys, "timeout", timeout))
 	}
 

@@ -15,6 +15,7 @@ import (
 
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/rundir"
 )
 
 // revisionTarget is a target that returns a configurable revision for each key.
@@ -132,7 +133,7 @@ func TestReadBackReadsSomething(t *testing.T) {
 
 // A history that is not linearizable invalidates its trial, and is saved with a visualization.
 func TestCheckHistories(t *testing.T) {
-	dir, err := results.CreateRunDir(filepath.Join(t.TempDir(), "run"))
+	dir, err := rundir.Create(filepath.Join(t.TempDir(), "run"))
 	require.NoError(t, err)
 	lost := load.History{Key: 7, TruncatedAt: load.Never, Accesses: []load.Access{
 		{Kind: load.Put, Call: 1, Return: 2, Revision: 5, ValueHash: 1}, {Kind: load.Get, Call: 3, Return: 4},

@@ -5,12 +5,12 @@ import (
 	"maps"
 	"slices"
 
-	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/param"
-	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/report/tables"
 	"raftlab/bench/internal/results"
 )
 
@@ -21,8 +21,8 @@ var costMetrics = []string{results.MetricCPUPerOp, results.MetricAllocs}
 func (p pair) metrics(withDetails bool) []string {
 	var keys []string
 	for _, key := range slices.Concat(
-		report.ShownMetrics(p.variants[0].report, withDetails),
-		report.ShownMetrics(p.variants[1].report, withDetails),
+		tables.ShownMetrics(p.variants[0].report, withDetails),
+		tables.ShownMetrics(p.variants[1].report, withDetails),
 		costMetrics,
 	) {
 		if !slices.Contains(keys, key) {
@@ -120,19 +120,19 @@ func usualParams(pairs []pair) map[string]string {
 }
 
 // cell formats the value of a metric as the variant's own report does.
-func (v variant) cell(metric string) report.Cell {
+func (v variant) cell(metric string) tables.Cell {
 	if !v.Worked() {
-		return report.Cell{}
+		return tables.Cell{}
 	}
-	return report.MetricCell(v.VariantSummary, metric)
+	return tables.MetricCell(v.VariantSummary, metric)
 }
 
 // change formats the change in a metric. There is none unless both variants have an exact value.
 func (p pair) change(metric string) string {
 	var values [2]float64
 	for i, v := range p.variants {
-		e, _ := report.Stated(v.VariantSummary, metric)
-		if !v.Worked() || !analysis.IsExact(metric, e) {
+		e, _ := v.Stated(metric)
+		if !v.Worked() || !answer.IsExact(metric, e) {
 			return doc.Missing
 		}
 		values[i] = e.Center

@@ -15,6 +15,7 @@ import (
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/report/profiles"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/printable"
 )
@@ -177,7 +178,7 @@ func profilesSection(pairs []pair) doc.Section {
 			continue
 		}
 		line := fmt.Sprintf("%s -diff_base \\\n  %s \\\n  %s",
-			report.PprofViewer, printable.ShellQuote(a), printable.ShellQuote(b))
+			profiles.PprofViewer, printable.ShellQuote(a), printable.ShellQuote(b))
 		commands = append(commands, doc.Paragraph{Text: p.name}, doc.Code(line))
 	}
 	if commands == nil {
@@ -191,7 +192,7 @@ func profilesSection(pairs []pair) doc.Section {
 func (v variant) profile() (path string, shared bool) {
 	for _, t := range v.report.Run.ProfiledTrials(v.Variant.ID) {
 		if t.LeaderProfile != nil && t.Outcome == results.OutcomeOK {
-			return v.report.ProfilePerOperation(t.LeaderProfile), t.LeaderProfile.Shared
+			return profiles.PerOperation(v.report, t.LeaderProfile), t.LeaderProfile.Shared
 		}
 	}
 	return "", false

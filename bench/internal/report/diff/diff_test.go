@@ -12,6 +12,7 @@ import (
 
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/warning"
 	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/testsupport/golden"
 	"raftlab/bench/internal/testsupport/runtest"
@@ -95,7 +96,7 @@ func TestOverviews(t *testing.T) {
 	first.Trials[0].Downgrade(results.OutcomeFailed, "node 2 exited")
 	first.Trials[1].Errors = 3
 	first.Trials[1].Violations = []string{"a write was lost"}
-	first.Trials[2].Warnings.Add(results.WarnElection.New())
+	first.Trials[2].Warnings.Add(warning.Election.New())
 	first.Variants[2].Config["storage"] = "wal"
 	second := newRun("second", 25, 1)
 	second.Complete = false

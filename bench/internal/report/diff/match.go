@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report"
@@ -17,7 +17,7 @@ import (
 
 // variant is a variant together with its run.
 type variant struct {
-	*analysis.VariantSummary
+	*answer.VariantSummary
 
 	report *report.Report
 }

@@ -1,9 +1,9 @@
 package diff
 
 import (
-	"raftlab/bench/internal/analysis"
-	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/answer/stage"
 	"raftlab/bench/internal/report/doc"
+	"raftlab/bench/internal/report/tables"
 )
 
 // stageSections puts the stages of two variants side by side, for each path and each subset of the
@@ -14,23 +14,23 @@ func stageSections(p pair) []doc.Section {
 	}
 
 	var sections []doc.Section
-	for _, path := range analysis.Paths {
+	for _, path := range stage.Paths {
 		stages := path.Stages()
-		var columns []report.StageColumn
-		for _, subset := range analysis.Subsets {
+		var columns []tables.StageColumn
+		for _, subset := range stage.Subsets {
 			a := p.variants[0].Breakdown(stages, subset)
 			b := p.variants[1].Breakdown(stages, subset)
 			if a == nil || b == nil || a.ServerOnly != b.ServerOnly {
 				continue
 			}
-			heading := report.SubsetHeading(path, subset)
+			heading := tables.SubsetHeading(path, subset)
 			columns = append(columns,
-				report.StageColumn{Heading: labels[0] + ": " + heading, Breakdown: a},
-				report.StageColumn{Heading: labels[1] + ": " + heading, Breakdown: b},
+				tables.StageColumn{Heading: labels[0] + ": " + heading, Breakdown: a},
+				tables.StageColumn{Heading: labels[1] + ": " + heading, Breakdown: b},
 			)
 		}
 		if len(columns) > 0 {
-			sections = append(sections, doc.Section{Blocks: []doc.Block{report.StageTable(stages, columns)}})
+			sections = append(sections, doc.Section{Blocks: []doc.Block{tables.StageTable(stages, columns)}})
 		}
 	}
 	return sections

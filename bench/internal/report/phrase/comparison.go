@@ -3,7 +3,7 @@ package phrase
 import (
 	"fmt"
 
-	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
@@ -14,7 +14,7 @@ const MaxNamed = 3
 
 // Comparison states the verdict of a comparison as a clause, such as
 // "batching=none lowers throughput (-41%, 95% CI [-47%, -34%])".
-func Comparison(c *analysis.Comparison) string {
+func Comparison(c *answer.Comparison) string {
 	name := OrBaseline(c.Name)
 	switch {
 	case c.Problem != nil:
@@ -35,7 +35,7 @@ func Comparison(c *analysis.Comparison) string {
 
 // Change states a significant comparison without its subject: "lowers throughput (-41%, 95% CI
 // [-47%, -34%])", or "raises downtime (4.6x or worse)".
-func Change(c *analysis.Comparison) string {
+func Change(c *answer.Comparison) string {
 	verb := "raises"
 	if c.Ratio.Center < 1 {
 		verb = "lowers"
@@ -54,7 +54,7 @@ func Tentative(ratio stats.Estimate) string {
 
 // Bound returns what follows the ratio of a comparison if that is only a bound, such as "or worse",
 // and otherwise "".
-func Bound(c *analysis.Comparison) string {
+func Bound(c *answer.Comparison) string {
 	if !c.IsBound {
 		return ""
 	}
@@ -62,7 +62,7 @@ func Bound(c *analysis.Comparison) string {
 }
 
 // Comparisons states the first few comparisons and counts the rest.
-func Comparisons(comparisons []analysis.Comparison) string {
+func Comparisons(comparisons []answer.Comparison) string {
 	var clauses []string
 	for i := range comparisons {
 		clauses = append(clauses, Comparison(&comparisons[i]))
@@ -72,7 +72,7 @@ func Comparisons(comparisons []analysis.Comparison) string {
 
 // Effect formats the change in a comparison's metric: "-86% throughput (95% CI [-88%,
 // -85%])".
-func Effect(c *analysis.Comparison) string {
+func Effect(c *answer.Comparison) string {
 	return fmt.Sprintf("%s %s (%s)", Delta(c.Ratio), results.MetricByKey(c.Metric).Quantity, CI(c.Ratio))
 }
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
@@ -35,10 +35,15 @@ func MaxDeviation(ratios ...stats.Estimate) string {
 // Value formats a value of a metric. Rates get no unit, because the metric's name is the
 // unit.
 func Value(m *results.Metric, value float64) string {
-	if analysis.IsFailedLatency(m.Key, value) {
+	if results.IsFailedLatency(m.Key, value) {
 		return "failed"
 	}
 	return m.Format(value)
+}
+
+// Formatter returns a function that formats each value as [Value] does, for an axis or a range.
+func Formatter(m *results.Metric) func(float64) string {
+	return func(value float64) string { return Value(m, value) }
 }
 
 // Estimate formats the center of an estimate, and marks it if it is only a bound.
@@ -66,7 +71,7 @@ func IsRate(m *results.Metric) bool {
 func Metric(metric string, e stats.Estimate) string {
 	m := results.MetricByKey(metric)
 	switch {
-	case analysis.IsFailedLatency(metric, e.Center):
+	case results.IsFailedLatency(metric, e.Center):
 		return "no " + m.Name
 	case IsRate(m):
 		return Estimate(m, e) + " " + m.Name
@@ -146,3 +151,12 @@ func WithUnit(m *results.Metric, e stats.Estimate) string {
 
 // Time formats a timestamp, to the minute.
 func Time(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }
+
+// BandHeading labels the intervals of one metric of a curve as what they are.
+func BandHeading(c *answer.Curve, metric string) string {
+	var estimates []stats.Estimate
+	for _, p := range c.Points {
+		estimates = append(estimates, p.Metrics[metric])
+	}
+	return IntervalHeading(estimates)
+}

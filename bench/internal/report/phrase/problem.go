@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"math"
 
-	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
@@ -12,40 +12,40 @@ import (
 )
 
 // Problem describes the problem of a comparison, which must have one.
-func Problem(c *analysis.Comparison) string {
+func Problem(c *answer.Comparison) string {
 	summary, detail := DescribeProblem(c)
 	return Join(": ", summary, detail)
 }
 
 // DescribeProblem returns a summary of a comparison's problem that fits into a table cell, and any
 // further detail.
-func DescribeProblem(c *analysis.Comparison) (summary, detail string) {
+func DescribeProblem(c *answer.Comparison) (summary, detail string) {
 	p := c.Problem
 	quantity := results.MetricByKey(c.Metric).Quantity
 	switch p.Kind {
-	case analysis.ProblemFailed:
+	case answer.ProblemFailed:
 		return "failed", p.Error
-	case analysis.ProblemLimit:
+	case answer.ProblemLimit:
 		return Limit(p.Limit, 1), p.Error
-	case analysis.ProblemUnmeasured:
+	case answer.ProblemUnmeasured:
 		return "no valid trials", p.Error
-	case analysis.ProblemErrorRate:
+	case answer.ProblemErrorRate:
 		return fmt.Sprintf("%s%% of %s failed", humanize.Number(100*p.ErrorRate), results.PluralOperation(p.Operation)), ""
-	case analysis.ProblemPercentileFailed:
+	case answer.ProblemPercentileFailed:
 		return "too many errors to measure " + quantity, ""
-	case analysis.ProblemBothFailed:
+	case answer.ProblemBothFailed:
 		return "both sides failed", p.Error
-	case analysis.ProblemBaselineFailed:
+	case answer.ProblemBaselineFailed:
 		return "baseline failed", p.Error
-	case analysis.ProblemBaselinePercentileFailed:
+	case answer.ProblemBaselinePercentileFailed:
 		return "too many baseline errors to measure " + quantity, ""
-	case analysis.ProblemFailedTrials:
+	case answer.ProblemFailedTrials:
 		return fmt.Sprintf("failed in %d of %s", p.FailedTrials, humanize.Plural(p.Trials, "trial")), p.Error
-	case analysis.ProblemSlowStarts:
+	case answer.ProblemSlowStarts:
 		return "slow starts", SlowStarts(p.SlowStarts)
-	case analysis.ProblemNotComparable:
+	case answer.ProblemNotComparable:
 		return "not comparable", c.Warning.String()
-	case analysis.ProblemTooFewRepetitions:
+	case answer.ProblemTooFewRepetitions:
 		return "too few repetitions", TooFewRepetitions(c.Ratio.N, stats.MinRepetitions)
 	}
 	return string(p.Kind), p.Error

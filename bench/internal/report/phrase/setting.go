@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
-	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/param"
 )
@@ -31,4 +31,15 @@ func ValueSizes(config map[string]string) string {
 }
 
 // OrBaseline returns a variant's name for use in a sentence. Only a baseline can have none.
-func OrBaseline(name string) string { return cmp.Or(name, analysis.TheBaseline) }
+func OrBaseline(name string) string { return cmp.Or(name, answer.TheBaseline) }
+
+// BaselineLabel is the label of a baseline that has only the usual settings.
+const BaselineLabel = "baseline"
+
+// InSentence adapts a label for use after a preposition.
+func InSentence(label string) string {
+	if label == BaselineLabel {
+		return answer.TheBaseline
+	}
+	return label
+}

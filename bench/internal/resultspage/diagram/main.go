@@ -7,10 +7,11 @@ import (
 	"fmt"
 	"os"
 
-	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/report/plot"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/rundir"
 	"raftlab/bench/internal/study/all"
 )
 
@@ -32,7 +33,7 @@ func write(img *chart.Image, run, out string) error {
 	if err != nil {
 		return err
 	}
-	diagrams := report.SequenceDiagrams(r)
+	diagrams := plot.SequenceDiagrams(r)
 	if len(diagrams) == 0 {
 		return fmt.Errorf("%s has no recording of its messages", run)
 	}
@@ -42,5 +43,5 @@ func write(img *chart.Image, run, out string) error {
 	}
 	method := results.SimulationOf(r.Run).Note()
 	img.Footer = phrase.Join(" · ", "Arrows are the gRPC messages of a recorded run", method)
-	return results.WriteFile(out, img.WriteSVG)
+	return rundir.WriteFile(out, img.WriteSVG)
 }

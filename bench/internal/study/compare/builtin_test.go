@@ -10,9 +10,10 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/experiment"
-	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/page"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/testsupport/runtest"
@@ -53,8 +54,8 @@ func checkConditions(t *testing.T, e *experiment.Experiment, run *results.Run) {
 	r := &report.Report{Run: run}
 	all.Analyze(r)
 	defaults := experiment.DefaultSettings(experiment.NewRegistry())
-	digest := report.Digest(r)
-	for _, write := range []func(io.Writer) error{digest.WriteText, digest.WriteMarkdown, report.Page(r).WriteHTML} {
+	digest := page.Digest(r)
+	for _, write := range []func(io.Writer) error{digest.WriteText, digest.WriteMarkdown, page.Full(r).WriteHTML} {
 		var text strings.Builder
 		require.NoError(t, write(&text))
 		for _, f := range e.Fixed {
@@ -98,16 +99,16 @@ func TestStallNamesItsAppendSize(t *testing.T) {
 func TestResultFitsTheExperiment(t *testing.T) {
 	inMemory := studytest.LoadExperiment(t, "storage")
 	require.NoError(t, inMemory.Set("storage", "memory"))
-	for e, want := range map[*experiment.Experiment][]judge.Kind{
-		studytest.LoadExperiment(t, "value-size"): {judge.LoadSweep},
+	for e, want := range map[*experiment.Experiment][]answer.Kind{
+		studytest.LoadExperiment(t, "value-size"): {answer.LoadSweep},
 		// Being slower is no reason to turn off TLS.
-		studytest.LoadExperiment(t, "tls"): slices.Repeat([]judge.Kind{judge.TradeOff}, 4),
+		studytest.LoadExperiment(t, "tls"): slices.Repeat([]answer.Kind{answer.TradeOff}, 4),
 		// Nor is it a reason to tolerate fewer failures.
-		studytest.LoadExperiment(t, "cluster-size"): {judge.TradeOff, judge.TradeOff},
+		studytest.LoadExperiment(t, "cluster-size"): {answer.TradeOff, answer.TradeOff},
 		// There is nothing to choose from.
-		inMemory: {judge.SingleVariant, judge.SingleVariant, judge.SingleVariant},
+		inMemory: {answer.SingleVariant, answer.SingleVariant, answer.SingleVariant},
 	} {
-		var kinds []judge.Kind
+		var kinds []answer.Kind
 		for _, result := range runtest.Decide(studytest.Simulate(t, e, 3)).Results {
 			kinds = append(kinds, result.Kind)
 		}
@@ -132,7 +133,7 @@ func TestBuildsAreComparedWithEachOther(t *testing.T) {
 			}
 		}
 		for _, result := range runtest.Decide(run).Results {
-			assert.Equal(t, judge.KeepBaseline, result.Kind, "%s: %v", name, result.Conditions)
+			assert.Equal(t, answer.KeepBaseline, result.Kind, "%s: %v", name, result.Conditions)
 			require.Len(t, result.Comparisons(), 1)
 			assert.Equal(t, "server-bin=new", result.Comparisons()[0].Name)
 			assert.InDelta(t, 0.8, result.Comparisons()[0].Ratio.Center, 1e-9)

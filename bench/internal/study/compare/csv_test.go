@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/export"
 	"raftlab/bench/internal/testsupport/runtest"
 	"raftlab/bench/internal/testsupport/studytest"
 )
@@ -18,7 +19,7 @@ func TestCSVHasTheAdvice(t *testing.T) {
 		run := runtest.Comparison(runtest.Throughputs{"a=x": runtest.Quiet, "a=y": runtest.Scaled(speed, runtest.Quiet)})
 		runtest.WithTails(run, runtest.Quiet, runtest.Scaled(2, runtest.Quiet))
 		var table strings.Builder
-		require.NoError(t, report.WriteCSV(&table, []*report.Report{studytest.Report(run)}))
+		require.NoError(t, export.WriteCSV(&table, []*report.Report{studytest.Report(run)}))
 		assert.Regexp(t, want, table.String())
 	}
 }

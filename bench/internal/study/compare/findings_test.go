@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/judge"
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
 )
@@ -14,10 +14,10 @@ import (
 // A result without conditions of its own gets a label if other results have conditions.
 func TestDefaultConditions(t *testing.T) {
 	r := &report.Report{Run: &results.Run{Experiment: results.ExperimentInfo{Axes: []string{"attempt-timeout"}}}}
-	r.Answer.Results = []judge.Result{
-		{Kind: judge.NoData, Metric: results.MetricThroughput},
+	r.Answer.Results = []answer.Result{
+		{Kind: answer.NoData, Metric: results.MetricThroughput},
 		{
-			Kind: judge.NoData, Metric: results.MetricThroughput, Measured: 1,
+			Kind: answer.NoData, Metric: results.MetricThroughput, Measured: 1,
 			Conditions: map[string]string{"attempt-timeout": "200ms"},
 		},
 	}

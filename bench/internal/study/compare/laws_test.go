@@ -14,9 +14,12 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
-	"raftlab/bench/internal/judge"
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/export"
+	"raftlab/bench/internal/report/page"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/warning"
 	"raftlab/bench/internal/testsupport/runtest"
 	"raftlab/bench/internal/testsupport/studytest"
 )
@@ -91,19 +94,19 @@ func TestCopyOfWinnerWithdrawsNoAdvice(t *testing.T) {
 // The table must not call a comparison inconclusive from which the conclusion advises.
 func TestTableHasTheBoundOfTheAdvice(t *testing.T) {
 	run := runtest.Comparison(runtest.Throughputs{"codec=a": runtest.Quiet, "codec=b": runtest.Scaled(2, runtest.Quiet)})
-	runtest.EditTrials(run, "v01", func(t *results.Trial) { t.Warnings.Add(results.WarnFollowerBehind.New()) })
+	runtest.EditTrials(run, "v01", func(t *results.Trial) { t.Warnings.Add(warning.FollowerBehind.New()) })
 	r := studytest.Report(run)
-	text := strings.Join(strings.Fields(report.Digest(r).Text()), " ")
+	text := strings.Join(strings.Fields(page.Digest(r).Text()), " ")
 	require.Regexp(t, `Use codec=b; avoid codec=a\. .*\(2.0x or better\)\. .* codec=b 2k \S+ 2.0x or better`, text)
 
 	// No format gives it an interval.
-	var page, encoded, table strings.Builder
-	require.NoError(t, report.Page(r).WriteHTML(&page))
-	require.NotContains(t, text+page.String(), "[2.0x")
-	require.NoError(t, report.WriteCSV(&table, []*report.Report{r}))
+	var document, encoded, table strings.Builder
+	require.NoError(t, page.Full(r).WriteHTML(&document))
+	require.NotContains(t, text+document.String(), "[2.0x")
+	require.NoError(t, export.WriteCSV(&table, []*report.Report{r}))
 	require.Contains(t, table.String(), ",100,or better,better,")
-	require.NoError(t, report.WriteJSON(&encoded, []*report.Report{r}))
-	var decoded struct{ Results []judge.Result }
+	require.NoError(t, export.WriteJSON(&encoded, []*report.Report{r}))
+	var decoded struct{ Results []answer.Result }
 	require.NoError(t, json.Unmarshal([]byte(encoded.String()), &decoded))
 	require.False(t, decoded.Results[0].Pair.Ratio.HasInterval())
 }

@@ -9,6 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/export"
+	"raftlab/bench/internal/report/page"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/testsupport/runtest"
 	"raftlab/bench/internal/testsupport/studytest"
@@ -54,12 +56,12 @@ func TestSimulatedVerdicts(t *testing.T) {
 		conclusion := r.Conclusions()[0].Text
 		assert.Regexp(t, "^"+tt.want, conclusion)
 		assert.NotContains(t, conclusion, "CPU")
-		assert.Equal(t, 1, strings.Count(report.Digest(r).Text(), "computing takes no time"), conclusion)
+		assert.Equal(t, 1, strings.Count(page.Digest(r).Text(), "computing takes no time"), conclusion)
 		assert.Zero(t, r.Findings.Repetitions, conclusion)
 
 		var output strings.Builder
-		require.NoError(t, report.WriteJSON(&output, []*report.Report{r}), conclusion)
-		require.NoError(t, report.Page(r).WriteHTML(&output), conclusion)
+		require.NoError(t, export.WriteJSON(&output, []*report.Report{r}), conclusion)
+		require.NoError(t, page.Full(r).WriteHTML(&output), conclusion)
 		assert.NotRegexp(t, `NaN|Inf\b`, output.String(), conclusion)
 		assert.Equal(t, 2, strings.Count(output.String(), "computing takes no time"), "once in each format")
 	}
@@ -75,7 +77,7 @@ func TestMeasurementIsShownBesideItsSimulation(t *testing.T) {
 	opsPerS := map[string]float64{"v01": 200, "v02": 100, "v03": 400, "v04": 400, "v05": 200, "v06": 400}
 	run := runtest.EditTrials(studytest.Simulate(t, e, 1), "", func(t *results.Trial) { t.OpsPerS = opsPerS[t.Variant] })
 
-	text := strings.Join(strings.Fields(report.Digest(studytest.Report(run)).Text()), " ")
+	text := strings.Join(strings.Fields(page.Digest(studytest.Report(run)).Text()), " ")
 	assert.Contains(t, text, "topology=multi-process, in real time: => Keep batching=greedy")
 	assert.Contains(t, text, "topology=simulated: => Use batching=greedy or batching=none")
 	assert.Contains(t, text, "cores=2 for a simulated node")
@@ -89,7 +91,7 @@ func TestMeasurementIsShownBesideEachNumberOfCores(t *testing.T) {
 	require.NoError(t, e.Set("link-delay", "1ms"))
 	require.NoError(t, e.SetVary("topology", []string{"multi-process", "simulated"}))
 	require.NoError(t, e.SetVary("cores", []string{"0", "2"}))
-	text := report.Digest(studytest.Report(studytest.Simulate(t, e, 1))).Text()
+	text := page.Digest(studytest.Report(studytest.Simulate(t, e, 1))).Text()
 	assert.Regexp(t, `gap\n.*cores=0 .*\n.*cores=2 `, text)
 }
 
@@ -102,7 +104,7 @@ func TestPageOfBatching(t *testing.T) {
 	require.NotEmpty(t, r.Findings.Stats)
 	assert.NotContains(t, r.Findings.Stats[0].Subject, "append-count", "the page leads with a baseline")
 
-	var page strings.Builder
-	require.NoError(t, report.Page(r).WriteHTML(&page))
-	assert.Equal(t, "Append length ranges", regexp.MustCompile(`Append length \w+`).FindString(page.String()))
+	var document strings.Builder
+	require.NoError(t, page.Full(r).WriteHTML(&document))
+	assert.Equal(t, "Append length ranges", regexp.MustCompile(`Append length \w+`).FindString(document.String()))
 }

@@ -4,9 +4,10 @@
 package explain
 
 import (
-	"raftlab/bench/internal/analysis"
-	"raftlab/bench/internal/judge"
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/lab"
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/findings"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/compare"
@@ -28,6 +29,9 @@ func newRepetitions(runner *study.Runner) *study.Repetitions {
 }
 
 // Analyze implements [study.Study]. It has no curves, which would lack the points that the screening has dropped.
-func (Study) Analyze(run *results.Run) (analysis.Summary, judge.Answer) {
+func (Study) Analyze(run *results.Run) (answer.Summary, answer.Answer) {
 	return compare.AnalyzeGroups(run)
 }
+
+// Findings implements [study.Study].
+func (Study) Findings(r *report.Report) report.Findings { return findings.OfExplanation(r) }

@@ -10,9 +10,10 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/judge"
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/lab"
 	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/page"
 	"raftlab/bench/internal/request"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study"
@@ -96,7 +97,7 @@ func (s system) explain(t *testing.T) (*report.Report, []lab.Job) {
 	comparison.Run(t, runner)
 	assert.NotEqual(t, screening.Batches[0].Seed, comparison.Batches[0].Seed)
 	r := all.NewReport(t.TempDir(), runner.Run)
-	texttest.CheckNarrow(t, report.Digest(r))
+	texttest.CheckNarrow(t, page.Digest(r))
 	return r, screening.Jobs()
 }
 
@@ -235,7 +236,7 @@ func TestSummaryHasTheScreening(t *testing.T) {
 
 func TestStalledLoadGetsRemedyWithoutRanking(t *testing.T) {
 	r, _ := system{settings: "chunking: none", cures: "chunking=reactive chunking=fragment"}.explain(t)
-	require.Empty(t, r.Answer.Results[0].With(judge.Use))
+	require.Empty(t, r.Answer.Results[0].With(answer.Use))
 	assert.Regexp(t, "^Try chunking=fragment, which handled the load in these trials", r.Conclusions()[0].Text)
 	assert.Contains(t, r.Findings.Next.Line, "--chunking fragment")
 }

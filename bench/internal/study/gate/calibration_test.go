@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/judge"
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 	"raftlab/bench/internal/study/gate"
@@ -79,7 +79,7 @@ func TestFalsePositiveRate(t *testing.T) {
 			if v.Verdict == stats.Better || v.Verdict == stats.Worse {
 				verdicts++
 			}
-			if evaluate(run, 0.001).Status == judge.GateRegression {
+			if evaluate(run, 0.001).Status == answer.GateRegression {
 				regressions++
 			}
 		}
@@ -100,12 +100,12 @@ func TestGateErrorRates(t *testing.T) {
 	for _, tt := range []struct {
 		speed       float64 // of the new build
 		slowStarts  float64 // the fraction of its starts at half speed
-		want, wrong judge.GateStatus
+		want, wrong answer.GateStatus
 		minPercent  int // of the runs that must end with want
 	}{
-		{speed: 1, want: judge.GatePassed, wrong: judge.GateRegression, minPercent: 85},
-		{speed: 0.97, want: judge.GateRegression, wrong: judge.GatePassed, minPercent: 95},
-		{speed: 1, slowStarts: 0.1, want: judge.GateRegression, wrong: judge.GatePassed, minPercent: 50},
+		{speed: 1, want: answer.GatePassed, wrong: answer.GateRegression, minPercent: 85},
+		{speed: 0.97, want: answer.GateRegression, wrong: answer.GatePassed, minPercent: 95},
+		{speed: 1, slowStarts: 0.1, want: answer.GateRegression, wrong: answer.GatePassed, minPercent: 50},
 	} {
 		random := rand.New(rand.NewPCG(2, 7))
 		drawTrial := func() float64 {
@@ -115,7 +115,7 @@ func TestGateErrorRates(t *testing.T) {
 			}
 			return 1000 * x
 		}
-		runGate := func() judge.GateStatus {
+		runGate := func() answer.GateStatus {
 			var before, after []float64
 			for _, interim := range stats.InterimAnalyses(140) {
 				for len(before) < interim.Repetitions {
@@ -130,10 +130,10 @@ func TestGateErrorRates(t *testing.T) {
 					return g.Status
 				}
 			}
-			return judge.GateInconclusive
+			return answer.GateInconclusive
 		}
 
-		counts := map[judge.GateStatus]int{}
+		counts := map[answer.GateStatus]int{}
 		for range runs {
 			counts[runGate()]++
 		}

@@ -5,8 +5,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"raftlab/bench/internal/analysis"
-	"raftlab/bench/internal/judge"
+	"raftlab/bench/internal/analysis/audit"
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/testsupport/runtest"
 )
 
@@ -16,15 +16,15 @@ func TestTimeoutsDoNotWin(t *testing.T) {
 	for name, tt := range map[string]struct {
 		errorRates []float64
 		best       string
-		status     judge.GateStatus
+		status     answer.GateStatus
 	}{
-		"no errors": {errorRates: []float64{0, 0, 0, 0}, best: "v02", status: judge.GatePassed},
+		"no errors": {errorRates: []float64{0, 0, 0, 0}, best: "v02", status: answer.GatePassed},
 		"too few errors to affect p99": {
-			errorRates: []float64{0.005, 0.005, 0.005, 0.005}, best: "v02", status: judge.GateRegression,
+			errorRates: []float64{0.005, 0.005, 0.005, 0.005}, best: "v02", status: answer.GateRegression,
 		},
-		"more errors": {errorRates: []float64{0.02, 0.03, 0.02, 0.03}, best: "v01", status: judge.GateRegression},
+		"more errors": {errorRates: []float64{0.02, 0.03, 0.02, 0.03}, best: "v01", status: answer.GateRegression},
 		"errors in half of the repetitions": {
-			errorRates: []float64{0.03, 0, 0.03, 0}, best: "v01", status: judge.GateInconclusive,
+			errorRates: []float64{0.03, 0, 0.03, 0}, best: "v01", status: answer.GateInconclusive,
 		},
 	} {
 		run := runtest.Timeouts(tt.errorRates)
@@ -43,9 +43,9 @@ func TestBothPercentilesFail(t *testing.T) {
 		runtest.SetErrors(trial, 1000, 100)
 	}
 	assert.Nil(t, runtest.FirstResult(run).Rows[1].Comparison)
-	assert.Len(t, analysis.NotableFailures(run), 2)
+	assert.Len(t, audit.NotableFailures(run), 2)
 
 	row := evaluate(run, 0.05).Rows[0]
-	assert.Equal(t, judge.GateInconclusive, row.Status)
-	assert.Equal(t, &analysis.Problem{Kind: analysis.ProblemPercentileFailed}, row.Problem)
+	assert.Equal(t, answer.GateInconclusive, row.Status)
+	assert.Equal(t, &answer.Problem{Kind: answer.ProblemPercentileFailed}, row.Problem)
 }

@@ -5,14 +5,14 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/analysis"
-	"raftlab/bench/internal/judge"
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
 
 // Evaluate tests the variants of a run against its MaxRegression. A build passes only if it passes
 // under every load. Evaluate returns nil if no variant has a baseline.
-func Evaluate(run *results.Run) *judge.Gate { return newEvaluator(run).evaluate() }
+func Evaluate(run *results.Run) *answer.Gate { return newEvaluator(run).evaluate() }
 
 // evaluator compares variants with the limit of a gate.
 type evaluator struct {
@@ -34,17 +34,17 @@ func newEvaluator(run *results.Run) *evaluator {
 	return e
 }
 
-func (e *evaluator) evaluate() *judge.Gate {
+func (e *evaluator) evaluate() *answer.Gate {
 	run := e.analyzer.Run
 	variants := e.variantsWithBaseline()
 	if len(variants) == 0 {
 		return nil
 	}
 
-	g := &judge.Gate{MaxRegression: e.limit, Incomplete: !run.Complete}
+	g := &answer.Gate{MaxRegression: e.limit, Incomplete: !run.Complete}
 	g.DependsOnMachine = len(run.MachineDependentVariants()) > 0
-	statuses := map[judge.GateStatus]bool{}
-	var loads []analysis.Comparison // the rows, without those of single operation types
+	statuses := map[answer.GateStatus]bool{}
+	var loads []answer.Comparison // the rows, without those of single operation types
 	for _, variant := range variants {
 		v := e.analyzer.Samples(variant.ID)
 		baseline := e.baselineOf(variant)
@@ -70,24 +70,24 @@ func (e *evaluator) evaluate() *judge.Gate {
 		}
 	}
 	if comparison, ratios := e.analyzer.Geomean(loads, e.level); comparison != nil {
-		mean := judge.GateRow{Comparison: *comparison}
+		mean := answer.GateRow{Comparison: *comparison}
 		e.applyLimit(&mean, ratios, slices.Repeat([]float64{1}, len(ratios)))
 		g.Rows = append(g.Rows, mean)
-		if mean.Status == judge.GateRegression {
-			statuses[judge.GateRegression] = true
+		if mean.Status == answer.GateRegression {
+			statuses[answer.GateRegression] = true
 		}
 	}
 
 	minExcessSlowStarts, _ := g.SlowStarts.ExcessRate()
 	switch {
-	case statuses[judge.GateRegression], len(g.Violations) > 0, minExcessSlowStarts > 0:
-		g.Status = judge.GateRegression
+	case statuses[answer.GateRegression], len(g.Violations) > 0, minExcessSlowStarts > 0:
+		g.Status = answer.GateRegression
 	case len(statuses) == 0:
-		g.Status = judge.GateNotCompared
-	case statuses[judge.GateInconclusive]:
-		g.Status = judge.GateInconclusive
+		g.Status = answer.GateNotCompared
+	case statuses[answer.GateInconclusive]:
+		g.Status = answer.GateInconclusive
 	default:
-		g.Status = judge.GatePassed
+		g.Status = answer.GatePassed
 	}
 	return g
 }
@@ -136,10 +136,10 @@ func (e *evaluator) countRows() int {
 }
 
 // evaluateRow compares a variant with its baseline by one metric and by their failures.
-func (e *evaluator) evaluateRow(v, baseline *analysis.Samples, metric string) judge.GateRow {
-	row := judge.GateRow{
-		Comparison: analysis.Comparison{Variant: v.Variant.ID, Baseline: baseline.Variant.ID, Metric: metric},
-		Status:     judge.GateInconclusive,
+func (e *evaluator) evaluateRow(v, baseline *analysis.Samples, metric string) answer.GateRow {
+	row := answer.GateRow{
+		Comparison: answer.Comparison{Variant: v.Variant.ID, Baseline: baseline.Variant.ID, Metric: metric},
+		Status:     answer.GateInconclusive,
 	}
 	shared, changed := v.Variant.SplitKey(&baseline.Variant, e.analyzer.Run.Experiment.Axes)
 	row.Load = shared.Flags()
@@ -162,27 +162,27 @@ func (e *evaluator) evaluateRow(v, baseline *analysis.Samples, metric string) ju
 	mayFailTooOften := extraErrors.Hi > e.limit
 	switch {
 	case v.NeverWorked() && baseline.NeverWorked():
-		row.Problem = v.ErrorProblem(analysis.ProblemBothFailed)
+		row.Problem = v.ErrorProblem(answer.ProblemBothFailed)
 	case baseline.NeverWorked():
-		row.Status = judge.GatePassed
-		row.Problem = baseline.ErrorProblem(analysis.ProblemBaselineFailed)
+		row.Status = answer.GatePassed
+		row.Problem = baseline.ErrorProblem(answer.ProblemBaselineFailed)
 	case extraErrors.Lo > 0:
-		row.Status = judge.GateRegression
+		row.Status = answer.GateRegression
 		row.Problem = failureProblem(v, op, failsRepeatedly)
-	case v.NeverWorked(), mayFailTooOften && row.Status != judge.GateRegression:
-		row.Status = judge.GateInconclusive
+	case v.NeverWorked(), mayFailTooOften && row.Status != answer.GateRegression:
+		row.Status = answer.GateInconclusive
 		row.Problem = failureProblem(v, op, failsRepeatedly)
-	case v.Limit != nil && baseline.Limit == nil && row.Status != judge.GateRegression: // even one stall must not pass
-		row.Status = judge.GateInconclusive
+	case v.Limit != nil && baseline.Limit == nil && row.Status != answer.GateRegression: // even one stall must not pass
+		row.Status = answer.GateInconclusive
 		row.Problem = v.LimitProblem()
 	case percentileFailed:
-		row.Problem = &analysis.Problem{Kind: analysis.ProblemPercentileFailed}
+		row.Problem = &answer.Problem{Kind: answer.ProblemPercentileFailed}
 	case baselinePercentileFailed:
-		row.Problem = &analysis.Problem{Kind: analysis.ProblemBaselinePercentileFailed}
+		row.Problem = &answer.Problem{Kind: answer.ProblemBaselinePercentileFailed}
 	case row.Warning != nil:
-		row.Problem = &analysis.Problem{Kind: analysis.ProblemNotComparable}
+		row.Problem = &answer.Problem{Kind: answer.ProblemNotComparable}
 	case row.Ratio.N < stats.MinRepetitions:
-		row.Problem = &analysis.Problem{Kind: analysis.ProblemTooFewRepetitions}
+		row.Problem = &answer.Problem{Kind: answer.ProblemTooFewRepetitions}
 	}
 	return row
 }
@@ -194,10 +194,10 @@ func (e *evaluator) evaluateRow(v, baseline *analysis.Samples, metric string) ju
 // Any row can fail a build, so failing uses a confidence level that is corrected for the number of
 // rows. Passing needs no correction: all rows must pass, so a regression passes no more often than
 // its own row does (an intersection-union test).
-func (e *evaluator) applyLimit(row *judge.GateRow, values, baseline []float64) {
+func (e *evaluator) applyLimit(row *answer.GateRow, values, baseline []float64) {
 	row.Ratio = stats.PairedRatio(values, baseline, e.level)
-	row.Verdict = row.Ratio.Verdict(analysis.Direction(row.Metric))
-	row.Status = judge.GateInconclusive
+	row.Verdict = row.Ratio.Verdict(results.Direction(row.Metric))
+	row.Status = answer.GateInconclusive
 	if !row.Ratio.HasInterval() {
 		return
 	}
@@ -205,7 +205,7 @@ func (e *evaluator) applyLimit(row *judge.GateRow, values, baseline []float64) {
 	oneSided := stats.PairedRatio(values, baseline, 2*e.uncorrected-1)
 	loss := row.Ratio.Center - 1
 	maxLoss := oneSided.Hi - 1
-	if analysis.Direction(row.Metric) == stats.HigherIsBetter {
+	if results.Direction(row.Metric) == stats.HigherIsBetter {
 		loss = 1/row.Ratio.Center - 1
 		maxLoss = 1/oneSided.Lo - 1
 	}
@@ -213,16 +213,16 @@ func (e *evaluator) applyLimit(row *judge.GateRow, values, baseline []float64) {
 
 	switch {
 	case maxLoss <= e.limit:
-		row.Status = judge.GatePassed
+		row.Status = answer.GatePassed
 	case row.Ratio.ExcludesOne() && loss > e.limit:
 		row.Verdict = stats.Worse // the limit can be below what other comparisons call equivalent
-		row.Status = judge.GateRegression
+		row.Status = answer.GateRegression
 	}
 }
 
 // applyWarning withdraws a row's ratio if its two sides are not comparable. The row is then
 // inconclusive, unless it is a regression even in the best case for the variant.
-func (e *evaluator) applyWarning(row *judge.GateRow, v, baseline *analysis.Samples) {
+func (e *evaluator) applyWarning(row *answer.GateRow, v, baseline *analysis.Samples) {
 	warning := analysis.CheckComparable(row.Metric, v, baseline)
 	if warning == nil {
 		return
@@ -230,11 +230,11 @@ func (e *evaluator) applyWarning(row *judge.GateRow, v, baseline *analysis.Sampl
 	bestCase := *row
 	ratios := analysis.BestCaseRatios(row.Metric, v, baseline)
 	e.applyLimit(&bestCase, ratios, slices.Repeat([]float64{1}, len(ratios)))
-	isRegression := bestCase.Status == judge.GateRegression
+	isRegression := bestCase.Status == answer.GateRegression
 
 	row.MaxLoss = nil
 	if isRegression && !v.IsCensored(row.Metric) {
-		if row.Status != judge.GateRegression { // too few trials have completed an operation
+		if row.Status != answer.GateRegression { // too few trials have completed an operation
 			row.Ratio = bestCase.Ratio
 			row.MakeBound()
 		}
@@ -242,21 +242,21 @@ func (e *evaluator) applyWarning(row *judge.GateRow, v, baseline *analysis.Sampl
 		row.Warning = warning
 		row.Ratio = stats.Estimate{}
 	}
-	row.Status = judge.GateInconclusive
+	row.Status = answer.GateInconclusive
 	row.Verdict = stats.Inconclusive
 	if isRegression {
-		row.Status = judge.GateRegression
+		row.Status = answer.GateRegression
 		row.Verdict = stats.Worse
 	}
 }
 
 // failureProblem says how the variant fails: in all trials, in some, or in single operations.
-func failureProblem(v *analysis.Samples, op string, failsRepeatedly bool) *analysis.Problem {
+func failureProblem(v *analysis.Samples, op string, failsRepeatedly bool) *answer.Problem {
 	switch {
 	case v.NeverWorked():
-		return v.ErrorProblem(analysis.ProblemFailed)
+		return v.ErrorProblem(answer.ProblemFailed)
 	case failsRepeatedly:
-		problem := v.ErrorProblem(analysis.ProblemFailedTrials)
+		problem := v.ErrorProblem(answer.ProblemFailedTrials)
 		problem.FailedTrials = v.UnusableTrials
 		problem.Trials = v.UnusableTrials + v.Trials
 		return problem
@@ -266,7 +266,7 @@ func failureProblem(v *analysis.Samples, op string, failsRepeatedly bool) *analy
 
 // countSlowStarts counts the repetitions in which either side was much worse than usual.
 func countSlowStarts(metric string, values, baseline []float64) stats.OutlierCounts {
-	if analysis.Direction(metric) == stats.HigherIsBetter {
+	if results.Direction(metric) == stats.HigherIsBetter {
 		return stats.CountOutliers(values, baseline)
 	}
 	return stats.CountOutliers(baseline, values)
@@ -275,7 +275,7 @@ func countSlowStarts(metric string, values, baseline []float64) stats.OutlierCou
 // checkSlowStarts fails a row whose variant has significantly more slow starts than the baseline.
 // It also keeps a row from passing while the excess may be too large. Acceptable is one start in
 // ten or, if that is more, as many starts at half speed as add up to MaxRegression.
-func checkSlowStarts(g *judge.Gate, row *judge.GateRow, starts stats.OutlierCounts) {
+func checkSlowStarts(g *answer.Gate, row *answer.GateRow, starts stats.OutlierCounts) {
 	acceptable := max(0.1, 2*g.MaxRegression)
 	minExcess, maxExcess := starts.ExcessRate()
 	noOutliers := stats.OutlierCounts{Repetitions: starts.Repetitions}
@@ -284,12 +284,12 @@ func checkSlowStarts(g *judge.Gate, row *judge.GateRow, starts stats.OutlierCoun
 	g.TooFewStarts = g.TooFewStarts || tooFew
 
 	switch {
-	case minExcess > 0 && row.Status != judge.GateRegression:
-		row.Status = judge.GateRegression
-	case row.Status == judge.GatePassed && maxExcess > acceptable && !tooFew:
-		row.Status = judge.GateInconclusive
+	case minExcess > 0 && row.Status != answer.GateRegression:
+		row.Status = answer.GateRegression
+	case row.Status == answer.GatePassed && maxExcess > acceptable && !tooFew:
+		row.Status = answer.GateInconclusive
 	default:
 		return
 	}
-	row.Problem = &analysis.Problem{Kind: analysis.ProblemSlowStarts, SlowStarts: starts}
+	row.Problem = &answer.Problem{Kind: answer.ProblemSlowStarts, SlowStarts: starts}
 }

@@ -12,9 +12,9 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"raftlab/bench/internal/analysis"
-	"raftlab/bench/internal/judge"
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/warning"
 	"raftlab/bench/internal/stats"
 	"raftlab/bench/internal/study/gate"
 	"raftlab/bench/internal/testsupport/runtest"
@@ -129,19 +129,19 @@ func TestEvaluateGate(t *testing.T) {
 // Violations of the old build don't fail the new one.
 func TestGateViolations(t *testing.T) {
 	lostWrite := []string{"key 7 is at revision 1, but revision 2 was acknowledged"}
-	for id, want := range map[string]judge.GateStatus{
-		"v01-old": judge.GatePassed,
-		"v01-new": judge.GateRegression,
+	for id, want := range map[string]answer.GateStatus{
+		"v01-old": answer.GatePassed,
+		"v01-new": answer.GateRegression,
 	} {
 		for _, kind := range []string{results.TrialMeasured, results.TrialProfile} {
 			run := runtest.TwoBuilds(runtest.OneLoad(quiet), runtest.OneLoad(quiet))
 			run.Trials = append(run.Trials, results.Trial{Variant: id, Kind: kind, Repetition: 7, Violations: lostWrite})
 			g := evaluate(run, 0.05)
 			assert.Equal(t, want, g.Status, "%s trial of %s", kind, id)
-			assert.Equal(t, judge.GatePassed, g.Rows[0].Status, "%s trial of %s", kind, id)
+			assert.Equal(t, answer.GatePassed, g.Rows[0].Status, "%s trial of %s", kind, id)
 
 			run.Trials = append(run.Trials, results.Trial{Variant: "v01-old", Violations: lostWrite})
-			assert.Equal(t, judge.GatePassed, evaluate(run, 0.05).Status, "both builds have violations")
+			assert.Equal(t, answer.GatePassed, evaluate(run, 0.05).Status, "both builds have violations")
 		}
 	}
 }
@@ -152,7 +152,7 @@ func TestGateViolationsByLoad(t *testing.T) {
 	for _, id := range []string{"v01-old", "v02-new"} {
 		run.Trials = append(run.Trials, results.Trial{Variant: id, Violations: []string{"key 7 is missing"}})
 	}
-	assert.Equal(t, judge.GateRegression, evaluate(run, 0.05).Status)
+	assert.Equal(t, answer.GateRegression, evaluate(run, 0.05).Status)
 }
 
 func TestGateCorrectsForMultipleComparisons(t *testing.T) {
@@ -176,22 +176,22 @@ func TestGateSlowStarts(t *testing.T) {
 		sometimesSlow[i] /= 2
 	}
 	for _, metric := range []string{"ops/s", "p99-latency-ns"} {
-		compare := func(before, after *results.Run) *judge.Gate {
+		compare := func(before, after *results.Run) *answer.Gate {
 			run := runtest.TwoBuilds(before, after)
 			run.Experiment.Metric = metric
 			return evaluate(run, 0.02)
 		}
 		g := compare(runtest.OneLoad(steady), runtest.OneLoad(sometimesSlow))
-		assert.Equal(t, judge.GateRegression, g.Status, metric)
-		assert.Equal(t, &analysis.Problem{
-			Kind:       analysis.ProblemSlowStarts,
+		assert.Equal(t, answer.GateRegression, g.Status, metric)
+		assert.Equal(t, &answer.Problem{
+			Kind:       answer.ProblemSlowStarts,
 			SlowStarts: stats.OutlierCounts{Variant: 12, Baseline: 0, Repetitions: 120},
 		}, g.Rows[0].Problem, metric)
 
-		assert.Equal(t, judge.GatePassed, compare(runtest.OneLoad(sometimesSlow), runtest.OneLoad(steady)).Status, metric)
+		assert.Equal(t, answer.GatePassed, compare(runtest.OneLoad(sometimesSlow), runtest.OneLoad(steady)).Status, metric)
 
 		g = compare(runtest.TwoLoads(steady, sometimesSlow), runtest.TwoLoads(sometimesSlow, steady))
-		assert.Equal(t, judge.GateRegression, g.Status, "%s: slow starts under two loads must not cancel out", metric)
+		assert.Equal(t, answer.GateRegression, g.Status, "%s: slow starts under two loads must not cancel out", metric)
 	}
 }
 
@@ -201,22 +201,22 @@ func TestCensoredMetricsAreNotCompared(t *testing.T) {
 	atLeast := func(seconds int) *results.Run { return runtest.Downtime(time.Duration(seconds)*time.Second, true) }
 	for name, tt := range map[string]struct {
 		before, after *results.Run
-		want          judge.GateStatus
+		want          answer.GateStatus
 	}{
-		"equal bounds":                  {before: atLeast(33), after: atLeast(33), want: judge.GateInconclusive},
-		"a bound that looks better":     {before: exactly(20), after: atLeast(5), want: judge.GateInconclusive},
-		"a bound that is already worse": {before: exactly(1), after: atLeast(33), want: judge.GateRegression},
-		"worse than a bound":            {before: atLeast(5), after: exactly(20), want: judge.GateInconclusive},
+		"equal bounds":                  {before: atLeast(33), after: atLeast(33), want: answer.GateInconclusive},
+		"a bound that looks better":     {before: exactly(20), after: atLeast(5), want: answer.GateInconclusive},
+		"a bound that is already worse": {before: exactly(1), after: atLeast(33), want: answer.GateRegression},
+		"worse than a bound":            {before: atLeast(5), after: exactly(20), want: answer.GateInconclusive},
 	} {
 		run := runtest.TwoBuilds(tt.before, tt.after)
 		result := runtest.FirstResult(run)
-		assert.Equal(t, tt.want == judge.GateInconclusive, result.Kind == judge.Inconclusive, name)
-		assert.Equal(t, results.WarnCensored, result.Warning().Kind, name)
+		assert.Equal(t, tt.want == answer.GateInconclusive, result.Kind == answer.Inconclusive, name)
+		assert.Equal(t, warning.Censored, result.Warning().Kind, name)
 		assert.Zero(t, result.Comparisons()[0].Ratio, name)
 
 		g := evaluate(run, 0.05)
 		assert.Equal(t, tt.want, g.Status, name)
-		assert.Equal(t, analysis.ProblemNotComparable, g.Rows[0].Problem.Kind, name)
+		assert.Equal(t, answer.ProblemNotComparable, g.Rows[0].Problem.Kind, name)
 		assert.False(t, g.NeedsRepetitions(), name)
 	}
 }
@@ -233,22 +233,22 @@ func TestWarningsDoNotExcuseEveryLoss(t *testing.T) {
 	steady := func(t *results.Trial) { setHalves(t, 1, 1) }
 	warming := func(t *results.Trial) { setHalves(t, 0.75, 1.25) }
 	slowing := func(t *results.Trial) { setHalves(t, 1.25, 0.75) }
-	lagging := func(t *results.Trial) { t.Warnings.Add(results.WarnFollowerBehind.New()) }
+	lagging := func(t *results.Trial) { t.Warnings.Add(warning.FollowerBehind.New()) }
 	for name, tt := range map[string]struct {
 		before, after *results.Run
-		want          judge.GateStatus
+		want          answer.GateStatus
 	}{
-		"still warming up":        {before: at(1, steady), after: at(0.5, warming), want: judge.GateInconclusive},
-		"slower, and slowing":     {before: at(1, steady), after: at(0.8, slowing), want: judge.GateRegression},
-		"the baseline slows down": {before: at(1, slowing), after: at(0.5, steady), want: judge.GateInconclusive},
-		"the baseline warms up":   {before: at(1, warming), after: at(0.8, steady), want: judge.GateRegression},
-		"slower, and lagging":     {before: at(1, steady), after: at(0.8, lagging), want: judge.GateRegression},
-		"as fast, but lagging":    {before: at(1, steady), after: at(1, lagging), want: judge.GateInconclusive},
-		"the baseline is lagging": {before: at(1, lagging), after: at(0.8, steady), want: judge.GateInconclusive},
+		"still warming up":        {before: at(1, steady), after: at(0.5, warming), want: answer.GateInconclusive},
+		"slower, and slowing":     {before: at(1, steady), after: at(0.8, slowing), want: answer.GateRegression},
+		"the baseline slows down": {before: at(1, slowing), after: at(0.5, steady), want: answer.GateInconclusive},
+		"the baseline warms up":   {before: at(1, warming), after: at(0.8, steady), want: answer.GateRegression},
+		"slower, and lagging":     {before: at(1, steady), after: at(0.8, lagging), want: answer.GateRegression},
+		"as fast, but lagging":    {before: at(1, steady), after: at(1, lagging), want: answer.GateInconclusive},
+		"the baseline is lagging": {before: at(1, lagging), after: at(0.8, steady), want: answer.GateInconclusive},
 	} {
 		g := evaluate(runtest.TwoBuilds(tt.before, tt.after), 0.05)
 		assert.Equal(t, tt.want, g.Status, name)
-		assert.Equal(t, tt.want == judge.GateInconclusive, g.Rows[0].Warning != nil, name)
+		assert.Equal(t, tt.want == answer.GateInconclusive, g.Rows[0].Warning != nil, name)
 	}
 }
 
@@ -263,7 +263,7 @@ func setHalves(t *results.Trial, first, second float64) {
 
 // simulateGate runs a 2% gate with interim analyses, as the schedule does. speeds is the new build's
 // throughput relative to the old one under each load, and noise is a trial's standard deviation.
-func simulateGate(seed uint64, speeds []float64, noise float64) (status judge.GateStatus, repetitions int) {
+func simulateGate(seed uint64, speeds []float64, noise float64) (status answer.GateStatus, repetitions int) {
 	random := rand.New(rand.NewPCG(seed, 1))
 	before := runtest.Throughputs{}
 	after := runtest.Throughputs{}
@@ -295,18 +295,18 @@ func TestGateWithSevenLoads(t *testing.T) {
 	for _, tt := range testutil.FewIfShort(t, []struct {
 		first, others float64 // the new build's speed under the first load and under the others
 		noise         float64
-		wrong         judge.GateStatus
+		wrong         answer.GateStatus
 	}{
-		{first: 0.9, others: 1, noise: 0.05, wrong: judge.GatePassed},
-		{first: 0.9, others: 1.05, noise: 0.05, wrong: judge.GatePassed},
-		{first: 0.9, others: 1.1, noise: 0.05, wrong: judge.GatePassed},
-		{first: 0.97, others: 1.05, noise: 0.05, wrong: judge.GatePassed},
-		{first: 1, others: 1, noise: 0.02, wrong: judge.GateRegression},
-		{first: 1, others: 1, noise: 0.03, wrong: judge.GateRegression},
-		{first: 1, others: 1, noise: 0.05, wrong: judge.GateRegression},
+		{first: 0.9, others: 1, noise: 0.05, wrong: answer.GatePassed},
+		{first: 0.9, others: 1.05, noise: 0.05, wrong: answer.GatePassed},
+		{first: 0.9, others: 1.1, noise: 0.05, wrong: answer.GatePassed},
+		{first: 0.97, others: 1.05, noise: 0.05, wrong: answer.GatePassed},
+		{first: 1, others: 1, noise: 0.02, wrong: answer.GateRegression},
+		{first: 1, others: 1, noise: 0.03, wrong: answer.GateRegression},
+		{first: 1, others: 1, noise: 0.05, wrong: answer.GateRegression},
 	}) {
 		speeds := append([]float64{tt.first}, slices.Repeat([]float64{tt.others}, 6)...)
-		counts := map[judge.GateStatus]int{}
+		counts := map[answer.GateStatus]int{}
 		totalRepetitions := 0
 		for seed := range runs {
 			status, repetitions := simulateGate(uint64(seed), speeds, tt.noise)
@@ -315,28 +315,28 @@ func TestGateWithSevenLoads(t *testing.T) {
 		}
 		t.Logf("speeds %v, noise %v: %v, %d repetitions on average", speeds, tt.noise, counts, totalRepetitions/runs)
 		assert.LessOrEqual(t, counts[tt.wrong], runs/20, "speeds %v, noise %v", speeds, tt.noise)
-		if tt.wrong == judge.GateRegression && tt.noise <= 0.03 {
-			assert.GreaterOrEqual(t, counts[judge.GatePassed], runs*9/10, "identical builds with noise %v", tt.noise)
+		if tt.wrong == answer.GateRegression && tt.noise <= 0.03 {
+			assert.GreaterOrEqual(t, counts[answer.GatePassed], runs*9/10, "identical builds with noise %v", tt.noise)
 		}
 	}
 }
 
 // evaluate turns a run into a regression gate and evaluates it.
-func evaluate(run *results.Run, maxRegression float64) *judge.Gate {
+func evaluate(run *results.Run, maxRegression float64) *answer.Gate {
 	run.Experiment.MaxRegression = maxRegression
 	return gate.Evaluate(runtest.Planned(run))
 }
 
 func TestGateChecksEachSizeClass(t *testing.T) {
 	result := evaluate(runtest.WithSizes(results.MetricThroughput), 0.05)
-	statuses := map[string]judge.GateStatus{}
+	statuses := map[string]answer.GateStatus{}
 	for _, row := range result.Rows {
 		statuses[row.Metric] = row.Status
 	}
-	assert.Equal(t, map[string]judge.GateStatus{
-		results.MetricThroughput: judge.GatePassed,
-		"small-mean-latency-ns":  judge.GateRegression,
-		"large-mean-latency-ns":  judge.GatePassed,
+	assert.Equal(t, map[string]answer.GateStatus{
+		results.MetricThroughput: answer.GatePassed,
+		"small-mean-latency-ns":  answer.GateRegression,
+		"large-mean-latency-ns":  answer.GatePassed,
 	}, statuses)
 }
 
@@ -362,7 +362,7 @@ func TestGateKeepsItsStatistics(t *testing.T) {
 	r := studytest.Report(run)
 	row := r.Answer.Gate.Rows[0]
 	value := func(id string) float64 { return r.Variant(id).Metrics[row.Metric].Center }
-	assert.Equal(t, judge.GateRegression, r.Answer.Gate.Status)
+	assert.Equal(t, answer.GateRegression, r.Answer.Gate.Status)
 	assert.Equal(t, row.Comparison, *r.ComparisonOf(row.Variant), "the tables and CSV have the gate's own row")
 	assert.Equal(t, stats.Worse, row.Verdict)
 	assert.InDelta(t, 0.985, row.Ratio.Center, 1e-9)
@@ -377,5 +377,5 @@ func TestJoinDoesNotHideASlowerLoad(t *testing.T) {
 		run.Variants[i].Config["events"] = "join at 100ms"
 	}
 	runtest.EditTrials(run, "", func(t *results.Trial) { t.CatchUpS = 1 })
-	assert.Equal(t, judge.GateRegression, evaluate(run, 0.05).Status)
+	assert.Equal(t, answer.GateRegression, evaluate(run, 0.05).Status)
 }

@@ -5,9 +5,10 @@ package gate
 import (
 	"errors"
 
-	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/findings"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/compare"
@@ -17,7 +18,7 @@ import (
 type Study struct{ compare.Study }
 
 // Analyze implements [study.Study].
-func (s Study) Analyze(run *results.Run) (analysis.Summary, judge.Answer) {
+func (s Study) Analyze(run *results.Run) (answer.Summary, answer.Answer) {
 	e := newEvaluator(run)
 	g := e.evaluate()
 	if g == nil {
@@ -33,13 +34,16 @@ func (s Study) Outcome(r *report.Report) error {
 		return err
 	}
 	switch g.Status {
-	case judge.GatePassed:
+	case answer.GatePassed:
 		return nil
-	case judge.GateRegression:
-		return study.Exitf(study.ExitRegression, "%s", formatVerdict(g))
-	case judge.GateInconclusive:
-		return study.Exitf(study.ExitInconclusive, "%s", formatVerdict(g))
+	case answer.GateRegression:
+		return study.Exitf(study.ExitRegression, "%s", findings.GateVerdict(g))
+	case answer.GateInconclusive:
+		return study.Exitf(study.ExitInconclusive, "%s", findings.GateVerdict(g))
 	default:
-		return errors.New(formatVerdict(g))
+		return errors.New(findings.GateVerdict(g))
 	}
 }
+
+// Findings implements [study.Study].
+func (Study) Findings(r *report.Report) report.Findings { return findings.OfGate(r) }

@@ -9,6 +9,7 @@ import (
 
 	"raftlab/bench/internal/design"
 	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/page"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/testsupport/runtest"
@@ -34,8 +35,8 @@ func digest(t *testing.T, run *results.Run) string {
 	r := &report.Report{Run: run}
 	all.Analyze(r)
 	var out strings.Builder
-	require.NoError(t, report.Digest(r).WriteText(&out))
-	texttest.CheckNarrow(t, report.Digest(r))
+	require.NoError(t, page.Digest(r).WriteText(&out))
+	texttest.CheckNarrow(t, page.Digest(r))
 	return strings.Join(strings.Fields(out.String()), " ")
 }
 

@@ -7,15 +7,28 @@ import (
 	"errors"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/lab"
 	"raftlab/bench/internal/lab/profile"
 	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/findings"
+	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/compare"
 )
 
 // Study measures the only variant of an experiment.
 type Study struct{ compare.Study }
+
+// Analyze implements [study.Study]. It salvages the figures of a load that has no valid trial.
+func (s Study) Analyze(run *results.Run) (answer.Summary, answer.Answer) {
+	summary, answer := s.Study.Analyze(run)
+	if len(summary.Variants) > 0 && summary.Variants[0].Trials == 0 {
+		summary.Salvaged = analysis.Salvage(run)
+	}
+	return summary, answer
+}
 
 // Outcome implements [study.Study]. It does not repeat a reason that the report has just given.
 func (s Study) Outcome(r *report.Report) error {
@@ -65,3 +78,6 @@ func (s schedule) Run(ctx context.Context) error {
 	}
 	return nil
 }
+
+// Findings implements [study.Study].
+func (Study) Findings(r *report.Report) report.Findings { return findings.OfLoad(r) }

@@ -6,10 +6,11 @@ package ratecurve
 import (
 	"time"
 
-	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/experiment"
-	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/lab"
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/findings"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/compare"
@@ -58,6 +59,9 @@ func (Study) Schedule(runner *study.Runner) study.Schedule {
 }
 
 // Analyze implements [study.Study]. It has one result for each curve.
-func (Study) Analyze(run *results.Run) (analysis.Summary, judge.Answer) {
+func (Study) Analyze(run *results.Run) (answer.Summary, answer.Answer) {
 	return compare.AnalyzeGroups(run)
 }
+
+// Findings implements [study.Study].
+func (Study) Findings(r *report.Report) report.Findings { return findings.OfRateCurve(r) }

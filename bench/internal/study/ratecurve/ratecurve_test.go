@@ -7,9 +7,12 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/design"
-	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/export"
+	"raftlab/bench/internal/report/page"
+	"raftlab/bench/internal/report/plot"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/testsupport/golden"
@@ -50,7 +53,7 @@ func TestSummary(t *testing.T) {
 	require.Len(t, r.Answer.Results, 2)
 	for i, want := range [][]string{{"v02", "v03", "v01"}, {"v05", "v06", "v04"}} {
 		curve := r.Answer.Results[i]
-		assert.Equal(t, judge.Described, curve.Kind)
+		assert.Equal(t, answer.Described, curve.Kind)
 		assert.Equal(t, want, curve.Variants())
 		assert.Empty(t, curve.Best)
 		assert.Empty(t, curve.Comparisons())
@@ -67,7 +70,7 @@ func TestSummary(t *testing.T) {
 func TestChart(t *testing.T) {
 	r := twoCurves()
 	for _, metric := range []string{results.MetricP50, results.MetricP99} {
-		c := report.SaturationChart(r, metric)
+		c := plot.Saturation(r, metric)
 		require.Len(t, c.Series, 2)
 		points := c.Series[0].Points
 		require.Len(t, points, 3)
@@ -76,17 +79,17 @@ func TestChart(t *testing.T) {
 		assert.True(t, points[2].Hollow)
 		assert.False(t, points[1].Hollow)
 
-		var page strings.Builder
-		require.NoError(t, report.Page(r).WriteHTML(&page))
-		assert.Contains(t, page.String(), c.Title)
+		var document strings.Builder
+		require.NoError(t, page.Full(r).WriteHTML(&document))
+		assert.Contains(t, document.String(), c.Title)
 	}
 }
 
 func TestOutput(t *testing.T) {
 	r := twoCurves()
 	var out strings.Builder
-	require.NoError(t, report.Digest(r).WriteText(&out))
-	texttest.CheckNarrow(t, report.Digest(r))
-	require.NoError(t, report.WriteCSV(&out, []*report.Report{r}))
+	require.NoError(t, page.Digest(r).WriteText(&out))
+	texttest.CheckNarrow(t, page.Digest(r))
+	require.NoError(t, export.WriteCSV(&out, []*report.Report{r}))
 	golden.Check(t, "testdata/curves.txt", out.String())
 }

@@ -20,8 +20,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/analysis"
-	"raftlab/bench/internal/judge"
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/raftbench"
 	"raftlab/internal/cli"
 	"raftlab/internal/testutil"
@@ -36,10 +35,10 @@ type outcome struct {
 }
 
 type experimentResult struct {
-	Gate       judge.GateStatus
+	Gate       answer.GateStatus
 	Violations []string
-	Results    []judge.Result
-	analysis.Summary
+	Results    []answer.Result
+	answer.Summary
 }
 
 // runCommand runs raftbench against simulated stores that behave according to truth.
@@ -113,14 +112,14 @@ func TestLab(t *testing.T) {
 		truth  groundTruth
 		args   string
 		code   int
-		kind   judge.Kind
+		kind   answer.Kind
 		advice string // a regular expression that the report must match
 	}{
 		{
 			name:   "a faster value",
 			truth:  groundTruth{Effects: large, Spread: 0.01},
 			args:   "quick --set op=put --set clients=4 --vary cache=off,large --duration 3s",
-			kind:   judge.UseGood,
+			kind:   answer.UseGood,
 			advice: `Use cache=large; avoid cache=off.* Compared with cache=off, cache=large raises throughput`,
 		},
 		{
@@ -128,7 +127,7 @@ func TestLab(t *testing.T) {
 			truth:  groundTruth{Effects: map[string]float64{"build=new": -0.4}},
 			args:   "quick --set op=put --set clients=4 --vary build=old,new --max-regression 5%",
 			code:   3,
-			kind:   judge.Gated,
+			kind:   answer.Gated,
 			advice: "=> REGRESSION: ",
 		},
 		{
@@ -147,40 +146,40 @@ func TestLab(t *testing.T) {
 			name:   "failing operations",
 			truth:  groundTruth{ErrorRate: 0.01},
 			args:   "quick --set op=put --set clients=4",
-			kind:   judge.SingleVariant,
+			kind:   answer.SingleVariant,
 			advice: "it failed",
 		},
 		{
 			name:   "a value that does not start",
 			truth:  groundTruth{FailsToStart: "cache=large"},
 			args:   "quick --set op=put --set clients=4 --vary cache=off,large",
-			kind:   judge.KeepBaseline,
+			kind:   answer.KeepBaseline,
 			advice: "Keep cache=off: no other variant handles this load. ! cache=large failed: target.sim: it broke",
 		},
 		{
 			name:   "a queue near its limit",
 			args:   "quick --vary op=put,get --set clients=64 --set rate=95",
-			kind:   judge.Inconclusive,
+			kind:   answer.Inconclusive,
 			advice: `Inconclusive: the trials were too short \(p99 `,
 		},
 		{
 			name:   "a job on a timer",
 			truth:  groundTruth{Throughput: 500, PeriodicStall: 300 * time.Millisecond},
 			args:   "quick --set op=put --set clients=64 --set rate=50 --warmup 2s --duration 25s",
-			kind:   judge.SingleVariant,
+			kind:   answer.SingleVariant,
 			advice: "Latency .* p99 2[2-7]. ms",
 		},
 		{
 			name:   "puts that get slower with the keys",
 			truth:  groundTruth{Throughput: 500, DoublingKeys: 1000},
 			args:   "quick --set op=put --set clients=4 --set keys=2000",
-			kind:   judge.SingleVariant,
+			kind:   answer.SingleVariant,
 			advice: "Throughput 1[67]. ops/s",
 		},
 		{
 			name:   "keys that take long to write",
 			args:   "quick --vary op=get,put --set clients=4 --set keys=1500",
-			kind:   judge.SingleVariant,
+			kind:   answer.SingleVariant,
 			advice: "=> Peak throughput: [0-9.]+ get .*[ (–][12][.0-9]* s with warm-up",
 		},
 		{

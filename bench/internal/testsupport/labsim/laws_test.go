@@ -17,8 +17,11 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/answer"
+	"raftlab/bench/internal/answer/stage"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/rundir"
+	"raftlab/bench/internal/results/warning"
 	"raftlab/bench/raftbench"
 )
 
@@ -135,7 +138,7 @@ func (c *lawChecker) run() {
 	var output bytes.Buffer
 	code := raftbench.Run(c.t.Context(), slices.Concat([]string{"raftbench", "run", "--out", dir}, c.flags),
 		&output, &output)
-	run, err := results.ReadRun(dir) // a scenario may well overload its cluster, but it must not be rejected
+	run, err := rundir.Read(dir) // a scenario may well overload its cluster, but it must not be rejected
 	require.NoError(c.t, err, "exit %d\n%s", code, &output)
 	text, err := os.ReadFile(filepath.Join(dir, "results.json"))
 	require.NoError(c.t, err, "exit %d\n%s", code, &output)
@@ -168,7 +171,7 @@ func (c *lawChecker) run() {
 		c.checkCapacity(metrics, valid...)
 		_, meanNs := v.Latency.Tail(0)
 		c.checkLittle(metrics[results.MetricThroughput], meanNs, results.MaxBucketWidth, valid...)
-		for _, path := range analysis.Paths {
+		for _, path := range stage.Paths {
 			c.checkPath(&v, path, valid)
 		}
 	}
@@ -183,7 +186,7 @@ func slowest(trial *results.Trial) float64 {
 // of every operation. An open loop times the operations that are due in the window, and its nodes others.
 func (c *lawChecker) isHealthyClosedLoop(trials []*results.Trial) bool {
 	lacksLatencies := slices.ContainsFunc(trials, func(t *results.Trial) bool {
-		return t.Failed() > 0 || t.Warnings.Has(results.WarnClampedLatency)
+		return t.Failed() > 0 || t.Warnings.Has(warning.ClampedLatency)
 	})
 	return c.rate == 0 && len(c.events) == 0 && !lacksLatencies
 }
@@ -275,12 +278,12 @@ func (c *lawChecker) checkLittle(opsPerS, meanNs, resolution float64, trials ...
 }
 
 // checkPath checks the histogram and the stages of a variant's writes or gets.
-func (c *lawChecker) checkPath(v *analysis.VariantSummary, path analysis.Path, trials []*results.Trial) {
+func (c *lawChecker) checkPath(v *answer.VariantSummary, path stage.Path, trials []*results.Trial) {
 	minWrite, minGet := c.minLatencies()
 	minLatency := minWrite
 	operations := []string{"put", "small-put", "large-put", "insert"}
 	isWholeLoad := c.readRatio == 0
-	if path == analysis.GetPath {
+	if path == stage.GetPath {
 		minLatency = minGet
 		operations = []string{"get", "small-get", "large-get"}
 		isWholeLoad = c.readRatio == 1
@@ -307,21 +310,21 @@ func (c *lawChecker) checkPath(v *analysis.VariantSummary, path analysis.Path, t
 // checkStages holds that the stages of a path add up to the mean of its histogram. The report has
 // them only for the trials in which one node led throughout, and timed some of these operations.
 func (c *lawChecker) checkStages(
-	v *analysis.VariantSummary, path analysis.Path, histogram *results.Histogram, trials []*results.Trial,
+	v *answer.VariantSummary, path stage.Path, histogram *results.Histogram, trials []*results.Trial,
 ) {
 	lacksStages := func(t *results.Trial) bool {
-		return t.Stages == nil || path == analysis.GetPath && t.Stages.Gets == nil ||
-			path == analysis.WritePath && t.Stages.Writes == nil
+		return t.Stages == nil || path == stage.GetPath && t.Stages.Gets == nil ||
+			path == stage.WritePath && t.Stages.Writes == nil
 	}
 	hasRMW := slices.Contains(c.flags, "--rmw-ratio") // the nodes cannot tell its parts from other operations
 	if hasRMW || slices.ContainsFunc(trials, lacksStages) {
 		return
 	}
 	var sumNs, onNodesNs float64
-	for _, stage := range path.Stages() {
-		ns := v.Metrics[stage.Key(analysis.AllRequests)].Center
+	for _, s := range path.Stages() {
+		ns := v.Metrics[s.Key(stage.AllRequests)].Center
 		sumNs += ns
-		if !stage.IsRemainder() {
+		if !s.IsRemainder() {
 			onNodesNs += ns
 		}
 	}

@@ -15,6 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/rundir"
+	"raftlab/bench/internal/results/warning"
 	"raftlab/bench/raftbench"
 	"raftlab/internal/shaper"
 	"raftlab/internal/testutil"
@@ -35,7 +37,7 @@ func simulateRun(t *testing.T, flags string, more ...string) (*results.Run, stri
 	args := append(strings.Fields("raftbench run --topology simulated --cores 0 "+flags), more...)
 	var output bytes.Buffer
 	code := raftbench.Run(t.Context(), append(args, "--out", dir), &output, &output)
-	run, err := results.ReadRun(dir)
+	run, err := rundir.Read(dir)
 	require.NoError(t, err, "exit %d\n%s", code, &output)
 	return run, strings.Join(strings.Fields(output.String()), " ")
 }
@@ -66,7 +68,7 @@ func checkLongRun(t *testing.T, flags, kind string, metrics ...string) (excuse s
 		for i := range seedsPerRound {
 			run, _ := simulateRun(t, fmt.Sprint(flags, kind, " --seed ", 1+round*seedsPerRound+i))
 			for _, trial := range run.TrialsOf("", results.TrialMeasured) {
-				if trial.Outcome != results.OutcomeOK || trial.Warnings.Has(results.WarnBudgetSpent) {
+				if trial.Outcome != results.OutcomeOK || trial.Warnings.Has(warning.BudgetSpent) {
 					return fmt.Sprint(trial.Problem, trial.Warnings.Strings())
 				}
 				short = append(short, trial)

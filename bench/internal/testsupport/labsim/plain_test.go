@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/rundir"
 )
 
 var intervalRow = regexp.MustCompile(`(?m)^ +[\d.]+m?s +\d`)
@@ -67,7 +68,7 @@ func TestInterruptedPlainLoad(t *testing.T) {
 		o := runPlain(t, 4*time.Second, flags)
 		assert.Equal(t, 130, o.code)
 		assert.Regexp(t, `in 3\.\d+ s, 0 errors.* INCOMPLETE: .* 3\.\d+ s of the planned 10 s.* 0 lost`, o.report())
-		run, err := results.ReadRun("run")
+		run, err := rundir.Read("run")
 		require.NoError(t, err)
 		require.Len(t, run.Trials, 1)
 		assert.Equal(t, results.OutcomeOK, run.Trials[0].Outcome)

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/judge"
+	"raftlab/bench/internal/answer"
 )
 
 // TestRandomLab runs random commands against random stores. RAFTLAB_LAB
@@ -72,11 +72,11 @@ func TestRandomLab(t *testing.T) {
 		case gate:
 			gates++
 			worse := s.Effects["build=new"] < -math.Log(1.1)
-			if a.Gate == judge.GatePassed && worse || a.Gate == judge.GateRegression && s.Effects["build=new"] >= 0 {
+			if a.Gate == answer.GatePassed && worse || a.Gate == answer.GateRegression && s.Effects["build=new"] >= 0 {
 				wrong++
 				t.Log(name)
 			}
-			exitCodes := map[judge.GateStatus]int{judge.GateRegression: 3, judge.GateInconclusive: 4}
+			exitCodes := map[answer.GateStatus]int{answer.GateRegression: 3, answer.GateInconclusive: 4}
 			assert.Equal(t, exitCodes[a.Gate], o.code, name)
 			continue
 		}

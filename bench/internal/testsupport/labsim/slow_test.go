@@ -7,8 +7,9 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"raftlab/bench/internal/judge"
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/warning"
 	"raftlab/internal/testutil"
 )
 
@@ -30,7 +31,7 @@ func TestSlowVariantIsMeasured(t *testing.T) {
 		assert.Len(t, current.stores, len(run.Trials), args)
 		for _, trial := range run.Trials {
 			assert.Equal(t, results.OutcomeOK, trial.Outcome, args)
-			assert.False(t, trial.Warnings.Has(results.WarnShortWindow), args)
+			assert.False(t, trial.Warnings.Has(warning.ShortWindow), args)
 			if run.Variant(trial.Variant).Setting("build") == "old" {
 				assert.Zero(t, trial.AdaptedWindowS, args)
 				continue
@@ -66,22 +67,22 @@ func TestGateWithAShortWindow(t *testing.T) {
 	for _, tt := range testutil.FewIfShort(t, []struct {
 		before, after time.Duration
 		flags         string
-		want          judge.GateStatus
+		want          answer.GateStatus
 	}{
-		{before: fast, after: slower, flags: "-d 6s", want: judge.GateRegression},
-		{before: fast, after: slower, flags: "-d 1s", want: judge.GateRegression},
-		{before: fast, after: slower, flags: "-d 6s --metric p50", want: judge.GateRegression},
-		{before: fast, after: slower, flags: "-d 1s --metric p50", want: judge.GateRegression},
-		{before: slow, after: slower, flags: "-d 6s", want: judge.GateInconclusive},
-		{before: slow, after: slower, flags: "-d 6s --metric p50", want: judge.GateInconclusive},
-		{before: slower, after: slower, flags: "-d 1s", want: judge.GateInconclusive},
-		{before: slower, after: fast, flags: "-d 6s", want: judge.GateInconclusive},
+		{before: fast, after: slower, flags: "-d 6s", want: answer.GateRegression},
+		{before: fast, after: slower, flags: "-d 1s", want: answer.GateRegression},
+		{before: fast, after: slower, flags: "-d 6s --metric p50", want: answer.GateRegression},
+		{before: fast, after: slower, flags: "-d 1s --metric p50", want: answer.GateRegression},
+		{before: slow, after: slower, flags: "-d 6s", want: answer.GateInconclusive},
+		{before: slow, after: slower, flags: "-d 6s --metric p50", want: answer.GateInconclusive},
+		{before: slower, after: slower, flags: "-d 1s", want: answer.GateInconclusive},
+		{before: slower, after: fast, flags: "-d 6s", want: answer.GateInconclusive},
 	}) {
 		args := "--clients 2 --slices off --repetitions 4 --vary build=old,new --max-regression 5% " + tt.flags
 		o := runCommand(t, slowPuts(tt.before, tt.after), 1, args)
 		assert.Equal(t, tt.want, o.results[0].Gate, "%+v\n%s", tt, o.stdout)
 		assert.NotContains(t, o.report(), "REGRESSION: not comparable")
-		if tt.want == judge.GateRegression { // the figure is a bound if nothing has completed
+		if tt.want == answer.GateRegression { // the figure is a bound if nothing has completed
 			assert.Equal(t, strings.HasPrefix(tt.flags, "-d 1s"), strings.Contains(o.report(), " or worse"), o.stdout)
 		}
 	}
@@ -118,8 +119,8 @@ func TestSlowBuildsOfAGateGetTheSameDurations(t *testing.T) {
 func TestBurstsAreNotDrift(t *testing.T) {
 	truth := slowPuts(290*time.Millisecond, 2600*time.Millisecond)
 	o := runCommand(t, truth, 1, twoBuilds+" --slices off")
-	assert.Equal(t, judge.KeepBaseline, o.results[0].Results[0].Kind, o.stdout)
-	assert.False(t, o.results[0].Warnings.Has(results.WarnDrift), o.stdout)
+	assert.Equal(t, answer.KeepBaseline, o.results[0].Results[0].Kind, o.stdout)
+	assert.False(t, o.results[0].Warnings.Has(warning.Drift), o.stdout)
 }
 
 // Pauses leave few operations per client, which means neither a slow store nor a stalled one.
@@ -128,7 +129,7 @@ func TestThinkTimeIsNotLatency(t *testing.T) {
 	run := record(t, truth, "--clients 200 --think-time 1s -d 2s --repetitions 1 --vary build=old,new")
 	for _, trial := range run.Trials {
 		assert.Equal(t, results.OutcomeOK, trial.Outcome)
-		assert.False(t, trial.Warnings.Has(results.WarnShortWindow))
+		assert.False(t, trial.Warnings.Has(warning.ShortWindow))
 		assert.Nil(t, trial.ShortSlices)
 		assert.InEpsilon(t, 200/1.01, trial.OpsPerS, 0.15)
 	}

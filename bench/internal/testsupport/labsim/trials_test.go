@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/rundir"
 	"raftlab/internal/testutil"
 )
 
@@ -16,7 +17,7 @@ func record(t *testing.T, truth groundTruth, args string) *results.Run {
 	t.Helper()
 	o := runCommand(t, truth, 1, args)
 	require.Zero(t, o.code, o.stderr+o.stdout)
-	run, err := results.ReadRun("profiles/latest")
+	run, err := rundir.Read("profiles/latest")
 	require.NoError(t, err)
 	require.NotEmpty(t, run.Trials)
 	return run

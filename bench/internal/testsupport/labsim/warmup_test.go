@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/judge"
+	"raftlab/bench/internal/answer"
 	"raftlab/internal/testutil"
 )
 
@@ -46,7 +46,7 @@ func TestEachVariantIsWarm(t *testing.T) {
 func TestEachBuildOfAGateIsWarm(t *testing.T) {
 	s := groundTruth{Throughput: 100, Deterministic: true, Cold: "build=new", ColdSlowdown: slowFor(5*time.Second, 1.15)}
 	o := runCommand(t, s, 1, twoBuilds+" --max-regression 5% --repetitions 8 --warmup 5s")
-	assert.Equal(t, judge.GatePassed, o.results[0].Gate, o.stdout)
+	assert.Equal(t, answer.GatePassed, o.results[0].Gate, o.stdout)
 }
 
 // A variant that never reaches a steady state is not compared, and the report says why.

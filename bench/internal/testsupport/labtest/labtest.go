@@ -15,6 +15,7 @@ import (
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/lab"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/rundir"
 	"raftlab/bench/internal/study"
 )
 
@@ -63,7 +64,7 @@ func NewRunner(t *testing.T, s study.Study, source string) *study.Runner {
 func (l *Lab) Run(t *testing.T, runner *study.Runner) {
 	t.Helper()
 	l.Dir = t.TempDir()
-	dir, err := results.CreateRunDir(l.Dir)
+	dir, err := rundir.Create(l.Dir)
 	require.NoError(t, err)
 	synctest.Test(t, func(t *testing.T) { require.NoError(t, runner.Simulate(t.Context(), l, dir, l)) })
 }

@@ -15,6 +15,7 @@ import (
 	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/request"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/rundir"
 )
 
 // Builder builds realistic runs. The same seed always yields the same run.
@@ -181,7 +182,7 @@ func histogramOf(l results.Latency) *results.Histogram {
 // Save writes a run to a new run directory.
 func Save(t *testing.T, path string, run *results.Run) {
 	t.Helper()
-	dir, err := results.CreateRunDir(path)
+	dir, err := rundir.Create(path)
 	require.NoError(t, err)
 	defer dir.Close()
 	require.NoError(t, dir.WriteRun(Planned(run)))

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/design"
 	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/results"
@@ -63,7 +64,7 @@ func Planned(run *results.Run) *results.Run {
 }
 
 // Summarize returns the summary of a [Planned] run, with its curves.
-func Summarize(run *results.Run) analysis.Summary {
+func Summarize(run *results.Run) answer.Summary {
 	a := analysis.New(Planned(run))
 	summary := a.Summarize()
 	summary.Curves = a.Curves()
@@ -71,7 +72,7 @@ func Summarize(run *results.Run) analysis.Summary {
 }
 
 // Decide returns the answer of a [Planned] run.
-func Decide(run *results.Run) *judge.Answer { return new(judge.Decide(analysis.New(Planned(run)))) }
+func Decide(run *results.Run) *answer.Answer { return new(judge.Decide(analysis.New(Planned(run)))) }
 
 // FirstResult returns the first result of [Decide].
-func FirstResult(run *results.Run) *judge.Result { return &Decide(run).Results[0] }
+func FirstResult(run *results.Run) *answer.Result { return &Decide(run).Results[0] }

@@ -8,6 +8,7 @@ import (
 	"raftlab/bench/internal/design"
 	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/warning"
 )
 
 // Topologies compares topologies at several numbers of clients. It has an A/A control, warnings
@@ -48,9 +49,9 @@ func Topologies() *results.Run {
 	b.AddVariant(results.RoleAA, 10000, 1.6e6, "topology=multi-process", "calls=unary", "op=put", "clients=16")
 
 	b.AddTrials()
-	b.Run.Warnings = results.Warnings{
-		results.WarnTargetNote.New("note", "the 1-minute load average was 0.31 before the first trial"),
-		results.WarnTargetNote.New("note", "the load generator and three nodes compete for 2 cores"),
+	b.Run.Warnings = warning.List{
+		warning.TargetNote.New("note", "the 1-minute load average was 0.31 before the first trial"),
+		warning.TargetNote.New("note", "the load generator and three nodes compete for 2 cores"),
 	}
 	b.Run.TrialsOf("v12", results.TrialMeasured)[1].Downgrade(results.OutcomeInvalid, "the load generator was CPU-bound")
 	return b.Run

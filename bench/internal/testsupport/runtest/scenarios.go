@@ -10,6 +10,7 @@ import (
 
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/warning"
 )
 
 // WithSizes compares two variants of equal throughput under a mix of value sizes. The small
@@ -147,8 +148,8 @@ func Doubtful() *results.Run {
 		"v01": {100, 101, 99, 100, 100},
 		"v02": {120, 121, 119, 120, math.NaN()},
 	})
-	run.Trials[0].Warnings.Add(results.WarnElection.New())
-	run.Warnings.Add(results.WarnTargetNote.New("note", "3 keys are left"))
+	run.Trials[0].Warnings.Add(warning.Election.New())
+	run.Warnings.Add(warning.TargetNote.New("note", "3 keys are left"))
 	return run
 }
 

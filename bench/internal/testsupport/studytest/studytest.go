@@ -13,6 +13,8 @@ import (
 
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
+	"raftlab/bench/internal/report/export"
+	"raftlab/bench/internal/report/page"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study/all"
@@ -29,7 +31,7 @@ func Wording(t *testing.T, run *results.Run) string {
 	t.Helper()
 	r := Report(run)
 	var encoded bytes.Buffer
-	require.NoError(t, report.WriteJSON(&encoded, []*report.Report{r}))
+	require.NoError(t, export.WriteJSON(&encoded, []*report.Report{r}))
 	var decoded struct {
 		Conclusion string
 		Failures   []string
@@ -73,7 +75,7 @@ func CheckWording(t *testing.T, runs map[string]*results.Run) {
 // leadingStats returns the large numbers of a run's page, one per line.
 func leadingStats(run *results.Run) string {
 	r := Report(run)
-	stats, _ := doc.First[doc.Stats](report.Sections(r)...)
+	stats, _ := doc.First[doc.Stats](page.Sections(r)...)
 	var text strings.Builder
 	for _, s := range stats.Shown() {
 		text.WriteString(phrase.Join(" | ", s.Name, phrase.Join(" ", s.Value, s.Unit), s.Subject, s.Detail) + "\n")

@@ -1,0 +1,39 @@
+package audit
+
+import (
+	"raftlab/bench/internal/eventscript"
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/warning"
+)
+
+func checkFailedTransfers(run *results.Run, v *results.Variant) (warning.Warning, bool) {
+	return checkFailedEvents(run, v, eventscript.ActionTransferLeadership, "leadership transfer")
+}
+
+func checkFailedJoins(run *results.Run, v *results.Variant) (warning.Warning, bool) {
+	return checkFailedEvents(run, v, eventscript.ActionJoin, "join")
+}
+
+// checkFailedEvents says how often the cluster did not carry out an action in a variant's valid trials.
+func checkFailedEvents(run *results.Run, v *results.Variant, action, noun string) (warning.Warning, bool) {
+	var total, failed int
+	for _, t := range run.TrialsOf(v.ID, results.TrialMeasured) {
+		if t.Outcome != results.OutcomeOK {
+			continue
+		}
+		for _, e := range t.Events {
+			switch action {
+			case e.Action:
+				total++
+			case e.FailedAction:
+				failed++
+			}
+		}
+	}
+	w := warning.EventsFailed.New("failed", failed, "total", humanize.Plural(total, noun))
+	if len(run.MeasuredVariants()) > 1 {
+		w.Subject = v.Name
+	}
+	return w, failed > 0
+}

@@ -1,0 +1,94 @@
+package analysis
+
+import (
+	"cmp"
+	"fmt"
+
+	"raftlab/bench/internal/analysis/drift"
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/warning"
+	"raftlab/bench/internal/stats"
+)
+
+// Keys of Samples.halves.
+const (
+	firstHalf  = "first"
+	secondHalf = "second"
+)
+
+// addHalves records the speed in each half of a trial that should be steady.
+func (s *Samples) addHalves(t *results.Trial) {
+	if drift.ShouldBeSteady(t) {
+		first, second := drift.SpeedByHalf(t, &s.Variant)
+		s.halves.set(firstHalf, t.Repetition, first)
+		s.halves.set(secondHalf, t.Repetition, second)
+	}
+}
+
+// speedups returns the speed in the second half of each trial relative to the first.
+func (s *Samples) speedups() []float64 {
+	return divide(s.halves[secondHalf], s.halves[firstHalf])
+}
+
+// CheckComparable returns the reason why a variant's metric cannot be compared with its
+// baseline's, or nil if it can.
+func CheckComparable(metric string, v, baseline *Samples) *warning.Warning {
+	return cmp.Or(
+		CheckCensored(metric, v),
+		CheckCensored(metric, baseline),
+		CheckReliable(v),
+		CheckReliable(baseline),
+		checkWarm(v, baseline),
+		checkWarm(baseline, v),
+	)
+}
+
+// CheckReliable warns if a variant can stall, or if its windows were too short or ended with a follower
+// far behind.
+func CheckReliable(v *Samples) *warning.Warning {
+	return cmp.Or(v.latentStall, checkRecurring(v, v.shortWindows), checkRecurring(v, v.followerWarnings))
+}
+
+// checkRecurring returns the first of some warnings, if at least half of a variant's trials have one.
+// Fewer may be due to the machine.
+func checkRecurring(v *Samples, warnings []warning.Warning) *warning.Warning {
+	if n := len(warnings); n == 0 || 2*n < v.Trials {
+		return nil
+	}
+	w := warnings[0]
+	w.Subject = v.NameInSentence()
+	return new(w.About(v.Variant.ID))
+}
+
+// CheckCensored warns if a variant's metric is only a lower bound.
+func CheckCensored(metric string, v *Samples) *warning.Warning {
+	e := v.Estimate(metric)
+	if !e.Censored {
+		return nil
+	}
+	m := results.MetricByKey(metric)
+	w := warning.Censored.New("metric", m.Quantity, "variant", v.NameInSentence(), "value", m.FormatBound(e.Center))
+	return new(w.About(v.Variant.ID).WithEstimate(e))
+}
+
+// checkWarm warns if a variant was not in a steady state when it was measured: its speed changed
+// significantly within its trials, and more than that of the other variant.
+func checkWarm(v, other *Samples) *warning.Warning {
+	const directions = 2
+	level := stats.PerComparisonConfidence(stats.Confidence, directions)
+	speedup := stats.PairedRatio(v.halves[secondHalf], v.halves[firstHalf], level)
+	relative := stats.PairedRatio(v.speedups(), other.speedups(), level)
+	var w warning.Warning
+	switch {
+	case !speedup.HasInterval() || !relative.HasInterval():
+		return nil
+	case speedup.Lo > 1+drift.Margin && relative.Lo > 1:
+		w = warning.Speedup.New("variant", v.NameInSentence(), "factor", fmt.Sprintf("%.1fx", speedup.Center))
+	case 1/speedup.Hi > 1+drift.Margin && relative.Hi < 1:
+		w = warning.Slowdown.New("variant", v.NameInSentence(), "share", humanize.Percent(1-speedup.Center))
+	default:
+		return nil
+	}
+	return new(w.About(v.Variant.ID).WithEstimate(speedup))
+}

@@ -1,0 +1,6 @@
+package report
+
+// The tests are in an external package, because their fixtures import this one.
+var (
+	DescribeTrials = describeTrials
+)

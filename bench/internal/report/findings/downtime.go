@@ -1,0 +1,90 @@
+package findings
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"raftlab/bench/internal/answer"
+	"raftlab/bench/internal/eventscript"
+	"raftlab/bench/internal/param"
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
+)
+
+// downtimeHeadline states the downtime of each variant of a result, and the fault if they share it.
+func downtimeHeadline(r *report.Report, result *answer.Result) string {
+	describe := func(v *answer.VariantSummary, fallbackName string) string {
+		downtime := r.FormatDowntime(&v.Variant, func(metric string) stats.Estimate { return v.Metrics[metric] })
+		return phrase.Join(" with ", downtime, cmp.Or(v.Variant.NoteElectionTimeout(v.Key).Flags(), fallbackName))
+	}
+	baseline := r.Variant(result.Baseline)
+	clauses := []string{describe(baseline, "") + formatLeaderless(baseline)}
+	fault := formatFirstEvent(&baseline.Variant)
+	subject := "Downtime after " + fault
+	for _, c := range result.Comparisons() {
+		if c.Problem != nil {
+			continue
+		}
+		v := r.Variant(c.Variant)
+		clauses = append(clauses, describe(v, answer.TheBaseline))
+		if formatFirstEvent(&v.Variant) != fault { // the names of the variants have the events
+			subject = "Downtime"
+		}
+	}
+	return fmt.Sprintf("%s: %s.", subject, strings.Join(clauses, "; "))
+}
+
+// formatLeaderless returns a clause with the part of the downtime in which there was no leader. It
+// returns "" if the election took longer than the downtime, and so was not a part of it: stale
+// reads need no leader, and clients may find the new leader before the lab's next poll does.
+func formatLeaderless(v *answer.VariantSummary) string {
+	leaderless := v.Metrics[results.MetricLeaderless]
+	if leaderless.Center == 0 || leaderless.Center > v.Metrics[results.MetricDowntime].Center {
+		return ""
+	}
+	duration := phrase.Estimate(results.MetricByKey(results.MetricLeaderless), leaderless)
+	if leaderless.Censored { // a new leader may never have been elected
+		return ", including " + duration + " without a new leader"
+	}
+	return ", including " + duration + " to elect a new leader"
+}
+
+// faultPredicates completes a clause about the node that an action applies to.
+var faultPredicates = map[string]string{
+	eventscript.ActionKill:      "was killed",
+	eventscript.ActionPause:     "was paused",
+	eventscript.ActionPartition: "was partitioned",
+	eventscript.ActionStallDisk: "had its disk stalled",
+}
+
+// formatFirstEvent describes the first event of a variant: "kill leader at 1s" becomes "the leader was
+// killed". It returns "" if there is none.
+func formatFirstEvent(v *results.Variant) string {
+	script := param.Events.Of(v.Config)
+	if len(script) == 0 {
+		return ""
+	}
+	step := script[0]
+	predicate, isFault := faultPredicates[step.Action]
+	switch {
+	case !isFault:
+		return fmt.Sprintf("the event %q", step.WithoutTimes())
+	case step.Peer != "":
+		return formatNode(step.Node) + " " + predicate + " from " + formatNode(step.Peer)
+	}
+	return formatNode(step.Node) + " " + predicate
+}
+
+// formatNode describes the node that an event names.
+func formatNode(node string) string {
+	switch node {
+	case eventscript.NodeLeader:
+		return "the leader"
+	case eventscript.NodeFollower:
+		return "a follower"
+	}
+	return "node " + node
+}

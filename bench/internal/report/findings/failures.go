@@ -1,0 +1,90 @@
+package findings
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"raftlab/bench/internal/answer"
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/param"
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/results"
+	"raftlab/kv/setting"
+)
+
+// failures returns one line for each variant that failed or had too many errors, with the reason.
+func failures(r *report.Report) []string {
+	var lines []string
+	for _, result := range r.Answer.Results {
+		conditions := ""
+		if len(r.Answer.Results) > 1 {
+			conditions = param.Select(result.Conditions, r.Run.Experiment.Axes...).Flags()
+		}
+
+		for _, id := range result.Variants() {
+			v := r.Variant(id)
+			unnamed := "The baseline"
+			if len(result.Variants()) == 1 {
+				unnamed = "The benchmark"
+			}
+			name := cmp.Or(phrase.Join(" ", conditions, v.Name), unnamed)
+			row := result.Row(id)
+			switch {
+			case v.Limit.IsAboutFollower(): // only the error has the evidence
+				lines = append(lines, name+" "+phrase.Limit(v.Limit, 1)+": "+v.Error)
+			case v.Limit != nil: // a result, which the conclusion and the table state
+			case v.Failed:
+				lines = append(lines, phrase.Join(": ", name+" failed", v.Error))
+			case row.Advice == answer.Failed && result.Kind != answer.NoData: // whose conclusion says why
+				reason := phrase.Problem(&answer.Comparison{Metric: result.Metric, Problem: row.Problem})
+				lines = append(lines, name+" is excluded: "+reason)
+			}
+		}
+	}
+	return lines
+}
+
+// concludeLimits names the variants of a result that stall or reject the values, in one sentence. It
+// returns "" if there are none.
+func concludeLimits(r *report.Report, result *answer.Result) string {
+	var limits []results.Limit
+	names := map[results.Limit][]string{}
+	for _, id := range result.Variants() {
+		v := r.Variant(id)
+		if v.Limit == nil {
+			continue
+		}
+		if !slices.Contains(limits, *v.Limit) {
+			limits = append(limits, *v.Limit)
+		}
+		names[*v.Limit] = append(names[*v.Limit], nameAtLimit(r, result, v))
+	}
+	if len(limits) == 0 {
+		return ""
+	}
+	var clauses []string
+	for _, limit := range limits {
+		subject := humanize.ShortList(names[limit], phrase.MaxNamed)
+		clause := subject + " " + phrase.Limit(&limit, len(names[limit]))
+		if limit.AppendSize > 0 {
+			clause += fmt.Sprintf(", which append-size=%s avoids", setting.Size(limit.AppendSize))
+		}
+		clauses = append(clauses, clause)
+	}
+	return strings.Join(clauses, "; ") + "."
+}
+
+// nameAtLimit names a variant that has a limit. A name omits what the variant shares with its baseline,
+// so this adds an append-size that causes a stall, if the result also has other values of it.
+func nameAtLimit(r *report.Report, result *answer.Result, v *answer.VariantSummary) string {
+	axis := param.AppendSize.Name
+	differs := func(id string) bool { return r.Run.Variant(id).Params[axis] != v.Variant.Params[axis] }
+	key := v.Key
+	if v.Limit.AppendSize > 0 && !key.Has(axis) && slices.ContainsFunc(result.Variants(), differs) {
+		key = slices.Concat(key, v.Variant.Key(axis))
+	}
+	return cmp.Or(key.Flags(), "The baseline")
+}

@@ -1,0 +1,252 @@
+package findings
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"raftlab/bench/internal/answer"
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/advice"
+	"raftlab/bench/internal/report/doc"
+	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/report/tables"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
+)
+
+// OfLoad words the run of a single load.
+func OfLoad(r *report.Report) report.Findings {
+	m, ok := newMeasurement(r)
+	if !ok {
+		return OfComparison(r)
+	}
+	conclusion := phrase.Join(" ", "Throughput: "+m.throughput()+".", m.shortfall())
+	f := newFindings(r, func(result *answer.Result) string { return qualify(r, result, conclusion) })
+	f.Stats = m.stats(r)
+	f.Next = doc.Command{Purpose: "Explain", Line: r.Run.ExplainCommand}
+	if !r.Run.Complete {
+		f.Incomplete = m.incomplete(r.Run, len(f.Failures) > 0)
+	}
+	if len(f.Failures) > 0 { // the variant needs no name
+		subject := "The load failed"
+		if limit := r.Summary.Variants[0].Limit; limit.IsAboutFollower() {
+			subject = "The cluster " + phrase.Limit(limit, 1)
+		}
+		f.Failures = []string{subject + ": " + strings.TrimSuffix(m.Error, ".") + "."}
+	}
+
+	histogram := tables.Histogram(m.VariantSummary)
+	histogram.Title = ""
+	f.Figures = []doc.Section{
+		{Blocks: []doc.Block{
+			figures(
+				doc.Property{Name: "Throughput", Value: m.throughput()},
+				doc.Property{Name: "Trials", Value: m.spread()},
+				doc.Property{Name: "Latency", Value: m.latency()},
+				doc.Property{Name: "Downtime", Value: m.downtime(r)},
+				doc.Property{Name: "Catch-up", Value: tables.MetricCell(m.VariantSummary, results.MetricCatchUp).Text},
+			),
+			doc.Note{Severity: doc.Warning, Text: phrase.Join(" ", m.shortfall(), advice.ExplainSnapshots(r, r.Answer.Results...))},
+		}},
+		{Blocks: []doc.Block{histogram}},
+	}
+	for _, table := range tables.Stages(m.VariantSummary) {
+		f.Figures = append(f.Figures, doc.Section{Blocks: []doc.Block{table}})
+	}
+	belowStages := []doc.Property{missingStages(r.Run), m.messages(r)}
+	belowStages = append(belowStages, tables.Resources(m.VariantSummary).Items...)
+	belowStages = append(belowStages, m.cpu(r), m.requestedUsage(r.Run))
+	f.Figures = append(f.Figures, doc.Section{Blocks: []doc.Block{figures(belowStages...)}})
+	return f
+}
+
+// missingStages says why a load has no stages if that is because every trial had a leader change.
+func missingStages(run *results.Run) doc.Property {
+	isUnaffected := func(t *results.Trial) bool {
+		return len(t.LeaderChanges) == 0 || t.Stages == nil || t.Stages.InvalidReason == ""
+	}
+	if slices.ContainsFunc(run.TrialsOf("", results.TrialMeasured), isUnaffected) {
+		return doc.Property{}
+	}
+	return doc.Property{Name: "Stages", Value: "unknown, because the leader changed"}
+}
+
+// figures lists those of some properties that have a value.
+func figures(items ...doc.Property) doc.Properties {
+	items = slices.DeleteFunc(items, func(p doc.Property) bool { return p.Value == "" })
+	return doc.Properties{Layout: doc.Aligned, Items: items}
+}
+
+// measurement is what the trials of a load have measured.
+type measurement struct {
+	*answer.VariantSummary
+	seconds float64 // the sum of their windows
+}
+
+// newMeasurement returns the figures of the valid trials of a run, or else those that were salvaged. It
+// reports whether any operation was acknowledged.
+func newMeasurement(r *report.Report) (m measurement, ok bool) {
+	if len(r.Summary.Variants) == 0 {
+		return m, false
+	}
+	m.VariantSummary = cmp.Or(r.Summary.Salvaged, &r.Summary.Variants[0])
+	for _, t := range r.Run.TrialsOf("", results.TrialMeasured) {
+		if t.Outcome == results.OutcomeOK || r.Summary.Salvaged != nil {
+			m.seconds += t.WindowS
+		}
+	}
+	return m, m.Trials > 0
+}
+
+// incomplete says what is missing from a run that has ended early. It returns "" if the load has
+// failed after all its windows, because the failure is then the whole story.
+func (m measurement) incomplete(run *results.Run, hasFailed bool) string {
+	planned := run.LongestWindowS() * float64(run.Experiment.Repetitions)
+	switch covered := humanize.Seconds(m.seconds); {
+	case m.seconds < planned && covered != humanize.Seconds(planned):
+		return fmt.Sprintf("The results cover %s of the planned %s.", covered, humanize.Seconds(planned))
+	case hasFailed:
+		return ""
+	}
+	return "The load was measured in full, but the run did not finish."
+}
+
+// stats returns the large numbers of the page, which are among the figures in the terminal.
+func (m measurement) stats(r *report.Report) doc.Stats {
+	list := variantStats(r, m.VariantSummary, results.MetricThroughput)
+	if m.downtime(r) != "" {
+		list = append(list, MetricStat(r, m.VariantSummary, results.MetricDowntime))
+	}
+	return list
+}
+
+func (m measurement) throughput() string {
+	rate := func(metric string) string { return phrase.Metric(metric, m.Metrics[metric]) }
+	seconds := m.seconds
+	if m.shortfall() != "" { // the throughput also covers the time that the backlog took after the window
+		seconds = float64(m.Samples) / m.Metrics[results.MetricThroughput].Center
+	}
+	return fmt.Sprintf("%s, %s (%s in %s, %s)", rate(results.MetricThroughput), rate(results.MetricBytesPerSecond),
+		count(m.Samples, "request"), humanize.Seconds(seconds), count(m.Errors, "error"))
+}
+
+// count formats an exact number of things: "4,000 requests".
+func count(n uint64, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return humanize.Integer(n) + " " + noun
+}
+
+// spread says how much the throughput differs between repetitions, or returns "" if there is only one.
+func (m measurement) spread() string {
+	if m.Trials < 2 {
+		return ""
+	}
+	text := fmt.Sprintf("geometric mean of %d", m.Trials)
+	if e := m.Metrics[results.MetricThroughput]; e.Hi > e.Lo {
+		text += fmt.Sprintf(", %s %s ops/s", phrase.IntervalHeading([]stats.Estimate{e}), phrase.Range(e, humanize.Count))
+	}
+	return text
+}
+
+// latency lists the percentiles that have enough samples, and the maximum of all trials.
+func (m measurement) latency() string {
+	var parts []string
+	for _, metric := range results.Percentiles(results.AllOperations) {
+		e := m.Metrics[metric.Key]
+		if e.Center > 0 && m.Supports(metric.Key, e) {
+			parts = append(parts, metric.Name+" "+phrase.Estimate(metric, e))
+		}
+		if results.IsFailedLatency(metric.Key, e.Center) { // and so have all higher ones
+			break
+		}
+	}
+	if m.Latency != nil && m.Latency.Failed > 0 {
+		parts = append(parts, "slowest success "+phrase.Slowest(m.Latency.MaxNs))
+	}
+	return strings.Join(parts, " · ")
+}
+
+// downtime returns "" for a load without events.
+func (m measurement) downtime(r *report.Report) string {
+	if m.Metrics[results.MetricDowntime].Center == 0 {
+		return ""
+	}
+	return r.FormatDowntime(&m.Variant, func(metric string) stats.Estimate { return m.Metrics[metric] })
+}
+
+// shortfall says that an open loop stayed below its rate, or returns "".
+func (m measurement) shortfall() string {
+	const (
+		tolerance = 0.02
+		// The number of random arrivals has a Poisson distribution, whose variance equals its mean.
+		maxStandardDeviations = 3
+	)
+	rate := m.Variant.Rate()
+	if rate == 0 {
+		return ""
+	}
+	share := m.Metrics[results.MetricThroughput].Center / rate
+	if due := rate * m.seconds / float64(m.Trials); share >= 1-tolerance-maxStandardDeviations/math.Sqrt(due) {
+		return ""
+	}
+	return fmt.Sprintf("The load reached only %s of rate=%s.", humanize.Percent(share), experiment.FormatNumber(rate))
+}
+
+// cpu states the CPU time that the leader needs for an operation, and where most of it goes.
+func (m measurement) cpu(r *report.Report) doc.Property {
+	name := "Leader CPU"
+	metric := results.MetricLeaderCPU
+	var layers string
+	if p := r.Summary.Profiles; p != nil && len(p.Leaders) > 0 {
+		layers = topLayers(&p.Leaders[0])
+		if p.Leaders[0].Shared {
+			name = "Total CPU"
+			metric = results.MetricCPUPerOp
+		}
+	}
+	perOperation := tables.MetricCell(m.VariantSummary, metric).Text
+	if perOperation == "" || m.shortfall() != "" { // the CPU time would miss the work on a backlog
+		return doc.Property{}
+	}
+	return doc.Property{Name: name, Value: phrase.Join(": ", perOperation+" per op", layers)}
+}
+
+// requestedUsage states the metric that the run asks for, if that is the usage of a resource such as
+// memory. The other figures cover the remaining metrics.
+func (m measurement) requestedUsage(run *results.Run) doc.Property {
+	metric, ok := results.LookupMetric(run.Experiment.Metric)
+	if !ok || metric.Placement != results.InResources {
+		return doc.Property{}
+	}
+	return doc.Property{Name: phrase.Capitalize(metric.Name), Value: tables.MetricCell(m.VariantSummary, metric.Key).Text}
+}
+
+// layerLabels has a short name for each layer whose key does not serve as one.
+var layerLabels = map[results.Layer]string{
+	results.LayerScheduler: "Go scheduler",
+	results.LayerMemory:    "allocation and GC",
+	results.LayerGRPC:      "gRPC",
+	results.LayerTLS:       "TLS",
+	results.LayerRaft:      "Raft",
+	results.LayerGenerator: "load generator",
+}
+
+// topLayers lists the layers that take the most CPU time, as far as they have enough samples.
+func topLayers(p *answer.LeaderProfile) string {
+	const maxLayers = 4
+	var parts []string
+	for _, layer := range p.Layers[:min(len(p.Layers), maxLayers)] {
+		if math.Round(layer.Share*float64(p.Samples)) >= answer.MinSamples {
+			label := cmp.Or(layerLabels[results.Layer(layer.Name)], layer.Name)
+			parts = append(parts, label+" "+humanize.Percent(layer.Share))
+		}
+	}
+	return strings.Join(parts, ", ")
+}

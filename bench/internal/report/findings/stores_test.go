@@ -1,0 +1,52 @@
+package findings_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/doc"
+	"raftlab/bench/internal/report/tables"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/testsupport/reporttest"
+	"raftlab/bench/internal/testsupport/runtest"
+)
+
+// twoTargetsReport compares two targets under one load for each ratio of the second to the first.
+func twoTargetsReport(first, second string, repetitions int, ratios ...float64) *report.Report {
+	b := runtest.NewBuilder(1, results.ExperimentInfo{
+		Name:        "two",
+		Axes:        []string{"target", "clients", "value-size", "keys"},
+		Metric:      "ops/s",
+		Repetitions: repetitions,
+		DurationS:   1,
+	})
+	loads := []string{"clients=64 value-size=256", "clients=4 value-size=1000KiB keys=16"}
+	for i, ratio := range ratios {
+		baseline := b.AddMeasured(1000, 1e6, strings.Fields("target="+first+" "+loads[i])...)
+		baseline.Baseline = true
+		b.AddMeasured(1000*ratio, 1e6, strings.Fields("target="+second+" "+loads[i])...)
+	}
+	b.AddTrials()
+	return reporttest.NewReport(b.Run)
+}
+
+func TestStoresTableNamesItsLoads(t *testing.T) {
+	r := twoTargetsReport("raftkv", "etcd", 4, 0.5, 0.5)
+	assert.Regexp(t, `\n +clients=64 +clients=4\n +value-size=256B +value-size=1000KiB\n +ops/s +keys=16\n`,
+		reporttest.RenderText(t, r))
+	assert.Contains(t, reporttest.RenderHTML(t, r), ">clients=4 value-size=1000KiB keys=16</th>")
+	assert.Contains(t, r.Findings.Headline, "With 64 clients, value-size=256B and no client-side batching,")
+}
+
+func TestLegendDescribesOtherStores(t *testing.T) {
+	r := reporttest.StoresReport()
+	for i, v := range r.Run.Variants {
+		if v.Params["target"] == "etcd" {
+			r.Run.Variants[i].TargetUsage = "etcd as it ships"
+		}
+	}
+	assert.Contains(t, tables.Legend(r), doc.Property{Name: "target=etcd", Value: "etcd as it ships"})
+}

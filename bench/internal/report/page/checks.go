@@ -1,0 +1,247 @@
+package page
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"raftlab/bench/internal/answer"
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/doc"
+	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/report/tables"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/warning"
+)
+
+// ChecksID is the anchor of the checks on a page.
+const ChecksID = "checks"
+
+// checksSection says how far the results can be trusted.
+func checksSection(reports []*report.Report) doc.Section {
+	return doc.Section{ID: ChecksID, Title: "Checks", Blocks: []doc.Block{briefChecks(reports), fullChecks(reports[0])}}
+}
+
+// Caveats is the small print below the large numbers of a page: a link to the warnings, if there are any.
+func Caveats(numWarnings int) doc.Paragraph {
+	if numWarnings == 0 {
+		return doc.Paragraph{}
+	}
+	text := fmt.Sprintf("See the warnings about this run (%d).", numWarnings)
+	return doc.Paragraph{Text: text, Tone: doc.Soft, Link: "#" + ChecksID, LinkText: text}
+}
+
+// briefChecks lists the violations, warnings and passed checks of all runs. A warning that several
+// runs share appears once.
+func briefChecks(reports []*report.Report) doc.Section {
+	var blocks []doc.Block
+	listed := map[string]bool{}
+	limit := max(1, maxNotes/len(reports))
+	for i, r := range reports {
+		prefix := ""
+		if len(reports) > 1 {
+			prefix = fmt.Sprintf("Experiment %d: ", i+1)
+		}
+		list := func(severity doc.Severity, label string, items []string) doc.Note {
+			note := doc.Note{Severity: severity}
+			items = slices.DeleteFunc(items, func(item string) bool { return listed[item] })
+			for _, item := range items[:min(len(items), limit)] {
+				listed[item] = true
+				note.Items = append(note.Items, prefix+label+item)
+			}
+			if len(items) > limit {
+				note.Items = append(note.Items, fmt.Sprintf("%sThe HTML report has %d more.", prefix, len(items)-limit))
+			}
+			return note
+		}
+		blocks = append(blocks,
+			list(doc.Alert, "VIOLATION: ", r.Run.Violations()),
+			list(doc.Warning, "", warningsBesides(r, briefVerdicts(r))),
+			list(doc.Info, "", briefLeaderChanges(r, limit)),
+			doc.Note{Severity: doc.Passed, Label: strings.TrimSpace(prefix), Text: strings.Join(describePassedChecks(r), " ")},
+		)
+	}
+	return doc.InBrief(blocks...)
+}
+
+// briefLeaderChanges describes the leader changes that followed events, or only counts them if there
+// are more than limit.
+func briefLeaderChanges(r *report.Report, limit int) []string {
+	changes := r.Summary.LeaderChanges.Strings()
+	if len(changes) <= limit {
+		return changes
+	}
+	return []string{
+		fmt.Sprintf("The leader changed after the events of %d variants; the HTML report says when.", len(changes)),
+	}
+}
+
+// warningsBesides returns the warnings of a run, except for those that the given sentences quote as the
+// reason to withhold a verdict.
+func warningsBesides(r *report.Report, sentences []string) []string {
+	// The warning of a comparison may have a shorter name for its variant than the run's.
+	quotable := slices.Clone(r.Summary.Warnings)
+	var comparisons []answer.Comparison
+	for _, result := range r.Answer.Results {
+		comparisons = append(comparisons, result.Comparisons()...)
+	}
+	for _, c := range comparisons {
+		if c.Warning != nil {
+			quotable = append(quotable, *c.Warning)
+		}
+	}
+
+	text := strings.Join(sentences, "\n")
+	isQuoted := func(w warning.Warning) bool {
+		if w.Kind == warning.FewRepetitions {
+			return slices.ContainsFunc(r.Answer.Results, func(result answer.Result) bool {
+				return strings.Contains(text, phrase.TooFewRepetitions(result.Repetitions, result.MinRepetitions))
+			})
+		}
+		return len(w.Variants) > 0 && slices.ContainsFunc(quotable, func(q warning.Warning) bool {
+			return q.Kind == w.Kind && slices.Equal(q.Variants, w.Variants) && strings.Contains(text, q.String())
+		})
+	}
+	return slices.DeleteFunc(slices.Clone(r.Summary.Warnings), isQuoted).Strings()
+}
+
+func textsOf(conclusions []doc.Conclusion) []string {
+	var texts []string
+	for _, c := range conclusions {
+		texts = append(texts, c.Text)
+	}
+	return texts
+}
+
+// briefVerdicts returns the conclusions that the brief report has room for, and the notes of its tables.
+func briefVerdicts(r *report.Report) []string {
+	conclusions, _ := briefConclusions(r)
+	texts := textsOf(conclusions)
+	for _, t := range r.Findings.Tables {
+		texts = append(texts, t.Notes...)
+	}
+	return texts
+}
+
+// fullChecks also has what the results leave out, and the variants that were measured for reference.
+func fullChecks(r *report.Report) doc.Section {
+	var invalid, skipped []string
+	for _, t := range r.Run.InvalidTrials() {
+		invalid = append(invalid, r.Run.TrialName(t)+": "+t.Problem)
+	}
+	for _, s := range r.Run.Skipped {
+		skipped = append(skipped, s.String())
+	}
+	return doc.InFull(
+		Warnings(warningsBesides(r, textsOf(r.Conclusions()))),
+		foldedList("Leader changes after events", r.Summary.LeaderChanges.Strings()),
+		foldedList("Invalid trials, excluded from the results", invalid),
+		foldedList("Skipped variants", skipped),
+		PassedChecks(describePassedChecks(r)),
+		doc.Fold{Title: "A/A controls and other references", Blocks: doc.Blocks(tables.References(r))},
+		Glossary(),
+	)
+}
+
+// Warnings lists warnings for a page.
+func Warnings(warnings []string) doc.Fold {
+	list := foldedList("Warnings", warnings)
+	list.Open = true
+	list.Highlight = true
+	return list
+}
+
+// PassedChecks lists for a page the checks that found nothing.
+func PassedChecks(checks []string) doc.Fold { return foldedList("Passed checks", checks) }
+
+func foldedList(title string, items []string) doc.Fold {
+	return doc.Fold{Title: fmt.Sprintf("%s (%d)", title, len(items)), Blocks: []doc.Block{doc.Note{Items: items}}}
+}
+
+// describePassedChecks returns a short sentence for each check that the run passed, with its coverage. It
+// omits checks that covered nothing. A check that did not pass is a warning or a violation instead.
+func describePassedChecks(r *report.Report) []string {
+	var checks []string
+	// Nothing may seem to contradict a violation.
+	if len(r.Run.Violations()) == 0 {
+		checks = append(checks, readsCheck(r), ReadBackCheck(r.Run.Trials), linearizabilityCheck(r.Run))
+	}
+	checks = append(checks, ControlCheck(&r.Summary))
+	return slices.DeleteFunc(checks, func(check string) bool { return check == "" })
+}
+
+// readsCheck says how many gets found their key, and how much the scans returned.
+func readsCheck(r *report.Report) string {
+	if r.Summary.Warnings.Has(warning.Misses) {
+		return ""
+	}
+	reads := r.Run.TotalReads("")
+	var gets, scans string
+	if reads.Gets > 0 {
+		gets = fmt.Sprintf("Gets: %s of %s found their key.",
+			humanize.PercentDown(float64(reads.Found)/float64(reads.Gets)), phrase.Count(reads.Gets))
+	}
+	if keys, known := reads.KeysPerScan(); known {
+		scans = fmt.Sprintf("Scans: %.1f keys on average.", keys)
+	}
+	return phrase.Join(" ", gets, scans)
+}
+
+// ReadBackCheck says how many acknowledged keys were read back. It returns "" if none was, or if
+// any was lost.
+func ReadBackCheck(trials []results.Trial) string {
+	var acknowledged, verified int
+	var exception string
+	for _, t := range trials {
+		if t.Limit != nil && t.Limit.Kind == results.LimitStalls && t.VerifiedKeys == 0 {
+			exception = " Stalled clusters were not read back."
+		}
+		if t.LostKeys > 0 { // a violation has the count
+			return ""
+		}
+		acknowledged += t.AckedKeys
+		if t.Unverified == "" {
+			verified += t.VerifiedKeys
+		}
+	}
+	switch verified {
+	case 0:
+		return ""
+	case acknowledged:
+		return fmt.Sprintf("Read-back: all %s keys checked, 0 lost.", phrase.Count(verified)) + exception
+	}
+	return fmt.Sprintf("Read-back: %s keys sampled (of %s written), 0 lost.",
+		phrase.Count(verified), phrase.Count(acknowledged)) + exception
+}
+
+func linearizabilityCheck(run *results.Run) string {
+	var histories, operations, indeterminate, timedOut int
+	for _, t := range run.Trials {
+		if h := t.Histories; h != nil && !h.IsMostlyIndeterminate() {
+			histories += h.Keys
+			operations += h.Operations
+			indeterminate += h.Indeterminate
+			timedOut += h.Inconclusive
+		}
+	}
+	if histories <= timedOut {
+		return ""
+	}
+	text := fmt.Sprintf("Linearizability: %s per-key histories are linearizable (%s operations, %s indeterminate)",
+		phrase.Count(histories-timedOut), phrase.Count(operations), phrase.Count(indeterminate))
+	if timedOut > 0 {
+		text += fmt.Sprintf("; checking %d more timed out", timedOut)
+	}
+	return text + "."
+}
+
+// ControlCheck gives the interval of the worst A/A control. It returns "" unless there are controls, and all of
+// them are equivalent.
+func ControlCheck(summary *answer.Summary) string {
+	control := answer.WorstControl(summary.Controls)
+	if control == nil || !control.Ratio.Equivalent() {
+		return ""
+	}
+	return fmt.Sprintf("A/A control: %s (%s).", phrase.Equivalence(control.Ratio), phrase.CI(control.Ratio))
+}

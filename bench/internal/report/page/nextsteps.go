@@ -1,0 +1,132 @@
+package page
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"time"
+
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/doc"
+	"raftlab/bench/internal/report/profiles"
+	"raftlab/bench/internal/request"
+	"raftlab/bench/internal/results/warning"
+	"raftlab/internal/printable"
+)
+
+// nextStepsSection points to the HTML report and the profile, and gives the remedies that the run
+// needs. A page also has what it takes to reproduce its run.
+func nextStepsSection(reports []*report.Report) doc.Section {
+	r := reports[0]
+	steps := nextSteps(reports...)
+	fold := func(title string, content doc.Block) doc.Fold {
+		return doc.Fold{Title: title, Blocks: []doc.Block{content}}
+	}
+	return doc.Section{ID: "next", Title: "Next steps", Blocks: []doc.Block{
+		doc.InBrief(doc.Commands{Items: slices.Concat(viewSteps(reports), profiles.Steps(reports), steps)}),
+		doc.InFull(
+			doc.Commands{Items: steps},
+			fold("Experiment definition", doc.Code(r.Run.Experiment.Source)),
+			fold("Machine and build", doc.Properties{Layout: doc.Definitions, Items: environment(r)}),
+		),
+	}}
+}
+
+// viewSteps says where the HTML report is.
+func viewSteps(reports []*report.Report) []doc.Command {
+	page := filepath.Join(reports[0].Dir, HTMLFile)
+	if _, err := os.Stat(page); err != nil { // a run that was killed has no page
+		return nil
+	}
+	location := printable.ShellQuote(page)
+	if len(reports) > 1 {
+		location = HTMLFile + " in each run directory"
+	}
+	return []doc.Command{{Purpose: "Report", Line: location}}
+}
+
+// nextSteps returns the commands that the conclusions and the warnings ask for. It returns nil if
+// the run did not record its request.
+func nextSteps(reports ...*report.Report) []doc.Command {
+	if reports[0].Run.Request.Program == "" {
+		return nil
+	}
+
+	var steps []doc.Command
+	for i, r := range reports {
+		if r.Findings.Next.Line != "" {
+			steps = append(steps, r.Findings.Next)
+		}
+		step := rerunStep(r)
+		if len(reports) > 1 {
+			step.Purpose += fmt.Sprintf(" (experiment %d)", i+1)
+		}
+		if step.Line != "" {
+			steps = append(steps, step)
+		}
+	}
+
+	return steps
+}
+
+// rerunStep returns the command that repeats a run with everything that its conclusions and warnings
+// ask for. It has no line if they ask for nothing.
+func rerunStep(r *report.Report) doc.Command {
+	if !r.Run.Complete && r.Findings.Repetitions > 0 { // nothing suggests that the plan was too small
+		line := withRepetitions(r.Run.Request, r.Run.Experiment.Repetitions).String()
+		return doc.Command{Purpose: "Repeat the full run", Line: line}
+	}
+
+	warnings := slices.Clone(r.Summary.Warnings)
+	for _, v := range r.Summary.Variants {
+		if w := r.ComparisonOf(v.Variant.ID).Warning; w != nil {
+			warnings = append(warnings, *w)
+		}
+	}
+	switch longer, isLonger := withLongerTrials(r, warnings); {
+	case isLonger:
+		// More repetitions of trials that are too short would not help, but too few never give a verdict.
+		if r.Findings.Repetitions > 0 && warnings.Has(warning.FewRepetitions) {
+			longer = withRepetitions(longer, r.Findings.Repetitions)
+		}
+		return doc.Command{Purpose: "Run longer trials", Line: longer.String()}
+	case r.Findings.Repetitions > 0:
+		line := withRepetitions(r.Run.Request, r.Findings.Repetitions).String()
+		return doc.Command{Purpose: "Narrow the intervals", Line: line}
+	}
+	return doc.Command{}
+}
+
+// RemeasureCommand returns the command that repeats a run with the longer trials that some of its warnings
+// ask for, or else with twice the repetitions.
+func RemeasureCommand(r *report.Report, warnings warning.List) string {
+	if longer, isLonger := withLongerTrials(r, warnings); isLonger {
+		return longer.String()
+	}
+	return withRepetitions(r.Run.Request, 2*r.Run.Experiment.Repetitions).String()
+}
+
+func withRepetitions(r request.Request, n int) request.Request {
+	return r.WithMeasure("repetitions", strconv.Itoa(n))
+}
+
+// withLongerTrials returns the run's request with the lengths that its conclusions and some warnings ask for, and
+// whether they ask for any.
+func withLongerTrials(r *report.Report, warnings warning.List) (longer request.Request, isLonger bool) {
+	lengths := map[string]time.Duration{"duration": r.Findings.Duration}
+	for _, w := range warnings {
+		if remedy, ok := r.Run.LengthRemedy(w); ok {
+			lengths[remedy.Option] = max(lengths[remedy.Option], remedy.Length)
+		}
+	}
+	longer = r.Run.Request
+	for _, key := range []string{"warmup", "duration"} {
+		if length := lengths[key]; length > 0 {
+			longer = longer.WithMeasure(key, length.String())
+			isLonger = true
+		}
+	}
+	return longer, isLonger
+}

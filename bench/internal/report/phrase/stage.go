@@ -1,0 +1,135 @@
+package phrase
+
+import (
+	"fmt"
+
+	"raftlab/bench/internal/answer"
+	"raftlab/bench/internal/answer/stage"
+	"raftlab/bench/internal/humanize"
+)
+
+// stageInfo holds the wording for a stage.
+type stageInfo struct {
+	name        string
+	description string
+	spent       string // completes "the time is spent ..."
+}
+
+var (
+	unsentInfo = stageInfo{
+		name:        "waiting to be sent",
+		description: "from the scheduled start until a client sends the request",
+		spent:       "waiting to be sent",
+	}
+	clientInfo = stageInfo{
+		name:        "client and RPC",
+		description: "client latency minus the stages: the client, its network, gRPC and the handler",
+		spent:       "in the client and the RPC",
+	}
+)
+
+var stageInfos = map[stage.Stage]stageInfo{
+	stage.WriteUnsent: unsentInfo,
+	stage.Queue: {
+		name:        "waiting for a batch",
+		description: "from arrival at the leader until proposed",
+		spent:       "waiting for a batch",
+	},
+	stage.FlowControl: {
+		name:        "flow control",
+		description: "until Raft, or pacing, releases the entry to the follower that completes the quorum",
+		spent:       "in flow control",
+	},
+	stage.Replication: {
+		name:        "replication",
+		description: "from then until committed, except for the disk: send queues, gRPC, links and the nodes' CPU",
+		spent:       "in replication",
+	},
+	stage.Disk: {
+		name:        "disk",
+		description: "the wait for fsyncs on the node that the commit waited for last",
+		spent:       "waiting for the disk",
+	},
+	stage.Commit: {
+		name:        "commit",
+		description: "flow control, replication and disk together, where the nodes did not tell them apart",
+		spent:       "waiting for the commit",
+	},
+	stage.Apply: {
+		name:        "apply",
+		description: "from committed until applied to the leader's state machine",
+		spent:       "waiting for the apply",
+	},
+	stage.Respond: {
+		name:        "respond",
+		description: "from applied until the handler has the response",
+		spent:       "delivering the response",
+	},
+	stage.WriteClient: clientInfo,
+
+	stage.GetUnsent: unsentInfo,
+	stage.Confirm: {
+		name:        "confirming leadership",
+		description: "from arrival at a node until the leadership is confirmed",
+		spent:       "confirming leadership",
+	},
+	stage.CatchUp: {
+		name:        "waiting for the apply",
+		description: "from then until the node has applied the read index",
+		spent:       "waiting for the apply",
+	},
+	stage.GetClient: clientInfo,
+}
+
+// describeStage returns the wording for a stage. One that only another build has keeps its name.
+func describeStage(stage stage.Stage) stageInfo {
+	if info, ok := stageInfos[stage]; ok {
+		return info
+	}
+	return stageInfo{name: stage.Name(), spent: fmt.Sprintf("in the stage %q", stage.Name())}
+}
+
+// StageName returns the name of a stage for a table or a legend.
+func StageName(s stage.Stage) string { return describeStage(s).name }
+
+// StageDescription says where a stage begins and ends. It returns "" for a stage that only another build has.
+func StageDescription(s stage.Stage) string { return describeStage(s).description }
+
+// StagesTitle names the stages of a subset of the requests on a path.
+func StagesTitle(path stage.Path, subset stage.Subset) string {
+	if subset == stage.SlowestRequests {
+		return fmt.Sprintf("Stages of the slowest 1%% of %ss", path)
+	}
+	return fmt.Sprintf("Stages of a %s", path)
+}
+
+// requestsTake begins a sentence about the latency of a subset of the requests on a path.
+func requestsTake(path stage.Path, subset stage.Subset) string {
+	if subset == stage.SlowestRequests {
+		return fmt.Sprintf("the slowest 1%% of %ss take", path)
+	}
+	return fmt.Sprintf("a %s takes", path)
+}
+
+// LargestStage says how long a subset of the requests takes, and how much of it is one stage. It
+// begins in lower case.
+func LargestStage(subset stage.Subset, part stage.Time, totalNs float64) string {
+	return fmt.Sprintf("%s %s on average, and %s of that is spent %s.", requestsTake(part.Stage.Path(), subset),
+		humanize.Latency(totalNs), humanize.Percent(min(1, part.MeanNs/totalNs)), describeStage(part.Stage).spent)
+}
+
+// Attribution says in which stage the slower of two variants loses its time. slower and faster are their names.
+func Attribution(a *answer.Attribution, slower, faster string) string {
+	extra := a.ExtraLatency
+	fraction := "Most"
+	if a.Fraction <= 0.5 {
+		fraction = humanize.Percent(a.Fraction)
+	}
+	interval := ""
+	if extra.HasInterval() {
+		interval = fmt.Sprintf(" (%s [%s, %s])", CILabel, humanize.Latency(extra.Lo), humanize.Latency(extra.Hi))
+	}
+	return fmt.Sprintf("%s %s longer with %s than with %s%s. %s of that is spent %s.",
+		Capitalize(requestsTake(a.Stage.Path(), a.Subset)), humanize.Latency(extra.Center),
+		slower, faster, interval, fraction, describeStage(a.Stage).spent)
+}

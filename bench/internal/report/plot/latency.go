@@ -1,0 +1,312 @@
+package plot
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"time"
+
+	"raftlab/bench/internal/answer"
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/doc"
+	"raftlab/bench/internal/report/doc/chart"
+	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
+)
+
+// Latency plots the distribution of the latency, how it depends on the load, and its stages.
+func Latency(r *report.Report) doc.Charts {
+	return Figures(r.Run, append(leadingCharts(r), stageCharts(r)...))
+}
+
+// leadingCharts returns the line charts and the histogram of a run in the order of the page. A chart
+// of the primary metric comes first.
+func leadingCharts(r *report.Report) []*chart.Chart {
+	charts := []*chart.Chart{percentileChart(r), histogramChart(r), Saturation(r, results.MetricP99)}
+	if main := r.Findings.Chart; main != nil {
+		charts = []*chart.Chart{main, charts[2], charts[0], charts[1]}
+	}
+	return slices.DeleteFunc(charts, func(c *chart.Chart) bool { return c == nil })
+}
+
+const (
+	// maxNines limits the percentile chart to 99.999%.
+	maxNines = 5
+	// stepsPerNine is the number of points from one tick of the percentile chart to the next.
+	stepsPerNine = 24
+	// maxLinearTail is the largest ratio of the tail to the median for which a latency axis is linear.
+	// Beyond it, most requests would be squeezed against zero.
+	maxLinearTail = 25
+	// maxBins is the largest number of bins in a histogram, and minBinCount their smallest mean count.
+	maxBins     = 48
+	minBinCount = 10
+)
+
+// latencies holds the histograms of the variants that the latency charts compare.
+type latencies struct {
+	*selection
+	histograms []*results.Histogram
+	requests   string // what they count, such as "requests" or "small puts"
+}
+
+// isDrawable reports whether a histogram has enough samples to show a distribution, which is up to p90.
+func isDrawable(h *results.Histogram) bool { return h != nil && answer.HasSamplesFor(0.9, h.Count()) }
+
+// hasDistribution reports whether a variant's histogram is worth drawing. That of an overloaded variant
+// is not, because it lacks the slowest requests.
+func hasDistribution(v *answer.VariantSummary) bool { return isDrawable(v.Latency) && !v.Overloaded }
+
+// selectLatencies returns the histograms of the operation type that was judged, or
+// else of all operations. It returns nil if no variant has a histogram that is worth drawing.
+func selectLatencies(r *report.Report) *latencies {
+	s := selectVariants(r, hasDistribution)
+	if s == nil {
+		return nil
+	}
+	op := results.AllOperations
+	if m, ok := results.LookupMetric(r.ResultOf(s.variants[s.reference].Variant.ID).DecidingMetric()); ok {
+		op = m.Operation()
+	}
+	all := &latencies{selection: s, requests: "requests"}
+	ofType := &latencies{selection: s, requests: results.PluralOperation(op)}
+	for _, v := range s.variants {
+		all.histograms = append(all.histograms, v.Latency)
+		if h := v.OperationLatency[op]; isDrawable(h) {
+			ofType.histograms = append(ofType.histograms, h)
+		} else if !v.Variant.Mixed() && v.Variant.HasOperation(op) { // it has no other operations
+			ofType.histograms = append(ofType.histograms, v.Latency)
+		}
+	}
+	if op != results.AllOperations && len(ofType.histograms) == len(s.variants) {
+		return ofType
+	}
+	return all
+}
+
+// percentileChart plots latency by percentile as HdrHistogram's plotter does, with 1/(1-p) on a
+// logarithmic x axis and a line for each selected variant. It returns nil if there are no histograms.
+func percentileChart(r *report.Report) *chart.Chart {
+	l := selectLatencies(r)
+	if l == nil {
+		return nil
+	}
+	var all []chart.Series
+	var hi, nines float64
+	lo := math.Inf(1)
+	minMedian := math.Inf(1)
+	hasFailures := false
+	for i, h := range l.histograms {
+		line := percentileSeries(l.variants[i], h, l.label(i))
+		all = append(all, line)
+		lo = min(lo, line.Points[0].Y.Center)
+		last := line.Points[len(line.Points)-1]
+		hi = max(hi, last.Y.Center)
+		nines = max(nines, math.Ceil(last.X))
+		minMedian = min(minMedian, float64(h.Quantile(0.5)))
+		hasFailures = hasFailures || h.Failed > 0
+	}
+
+	x := chart.Linear(max(1, nines))
+	x.Title = "percentile of " + l.requests + ", 1/(1-p) log scale"
+	for n := 0.0; n <= max(1, nines); n++ {
+		x.Ticks = append(x.Ticks, chart.Tick{Value: n, Label: formatNines(n)})
+	}
+	y := chart.Linear(hi)
+	if hi > maxLinearTail*minMedian {
+		y = chart.Log(max(1, lo), max(1, hi))
+	}
+	c := &chart.Chart{
+		Title:    l.title("Latency by percentile"),
+		Takeaway: l.describeTails(),
+		X:        x,
+		Y:        y.Labeled("latency", humanize.Latency[float64]),
+	}
+	c.AddSeries(all...)
+
+	c.AddCaption(describeRepetitions(l.variants...))
+	if hasFailures {
+		c.AddCaption("A line ends at the highest percentile that has enough samples and no failed requests.")
+	} else {
+		c.AddCaption("A line ends at the highest percentile that has enough samples.")
+	}
+	c.AddCaption(l.note)
+	return c
+}
+
+// describeRepetitions says how the latencies of some variants were measured.
+func describeRepetitions(variants ...*answer.VariantSummary) string {
+	text := phrase.Capitalize(describeLoop(variants...))
+	if slices.ContainsFunc(variants, func(v *answer.VariantSummary) bool { return v.Trials > 1 }) {
+		text += ", all repetitions merged"
+	}
+	return text + "."
+}
+
+// percentileSeries returns the line of a variant's percentiles for the requests in h, which is one of its
+// histograms. Its x values count nines: 2 is the 99th percentile. It has a marker at each whole nine, and
+// where its failed requests begin.
+func percentileSeries(v *answer.VariantSummary, h *results.Histogram, name string) chart.Series {
+	// The slowest acknowledged request is at the quantile 1-(Failed+1)/total, rounded up.
+	total := float64(h.Count() + h.Failed)
+	slowest := math.Log10(total / (float64(h.Failed) + 1))
+	end := min(maxNines, slowest, math.Log10(total/answer.MinSamples))
+	line := chart.Series{Name: name}
+	for step := 0.0; ; step++ {
+		nines := min(end, step/stepsPerNine)
+		latency := statedPercentile(v, h, 1-math.Pow(10, -nines))
+		p := chart.Point{X: nines, Y: stats.Estimate{Center: latency}}
+		switch {
+		case nines == slowest || latency >= float64(results.FailedLatencyNs):
+			end = nines
+			p.Y.Center = float64(h.MaxNs)
+			p.Tooltip = phrase.Join(", ", name, "slowest: "+phrase.Slowest(h.MaxNs))
+		case nines > 0 && nines == math.Trunc(nines):
+			p.Tooltip = phrase.Join(", ", name, formatNines(nines)+": "+humanize.Latency(latency))
+		}
+		line.Points = append(line.Points, p)
+		if nines == end {
+			return line
+		}
+	}
+}
+
+// formatNines formats the percentile that has a whole number of nines: "99.9%" for 3.
+func formatNines(nines float64) string {
+	return strconv.FormatFloat(100-100*math.Pow(10, -nines), 'f', max(0, int(nines)-2), 64) + "%"
+}
+
+// hasSamplesFor reports whether a histogram has enough samples for a reliable percentile.
+func hasSamplesFor(h *results.Histogram, metric *results.Metric) bool {
+	return answer.HasSamplesFor(metric.Quantile, h.Count()+h.Failed)
+}
+
+// statedPercentile returns a percentile of the requests in h, which is one of the variant's histograms.
+// If the tables have that percentile, it is their value, which can be more precise than a bucket of h.
+func statedPercentile(v *answer.VariantSummary, h *results.Histogram, quantile float64) float64 {
+	op := results.AllOperations
+	for name, ofType := range v.OperationLatency {
+		if ofType == h {
+			op = name
+		}
+	}
+	const rounding = 1e-9
+	for _, m := range results.Percentiles(op) {
+		if value := v.Metrics[m.Key].Center; math.Abs(m.Quantile-quantile) < rounding && value > 0 {
+			return value
+		}
+	}
+	return float64(h.Quantile(quantile))
+}
+
+// describeTails compares the variants at p99, or at p90 if some variant has too few
+// samples for that.
+func (l *latencies) describeTails() string {
+	var metric *results.Metric
+	for _, key := range []string{results.MetricP99, "p90-latency-ns"} {
+		metric = results.MetricByKey(key)
+		hasTooFew := func(h *results.Histogram) bool { return !hasSamplesFor(h, metric) }
+		if !slices.ContainsFunc(l.histograms, hasTooFew) {
+			break
+		}
+	}
+	tailOf := func(h *results.Histogram) float64 {
+		return statedPercentile(l.variants[slices.Index(l.histograms, h)], h, metric.Quantile)
+	}
+	byTail := func(a, b *results.Histogram) int { return cmp.Compare(tailOf(a), tailOf(b)) }
+	lowest := slices.MinFunc(l.histograms, byTail)
+	highest := slices.MaxFunc(l.histograms, byTail)
+	nameOf := func(h *results.Histogram) string { return phrase.InSentence(l.names[slices.Index(l.histograms, h)]) }
+
+	switch {
+	case results.IsFailedLatency(metric.Key, tailOf(highest)):
+		failed := float64(highest.Failed) / float64(highest.Count()+highest.Failed)
+		return withCondition(nameOf(highest), fmt.Sprintf("%s of the %s failed, so there is no %s.",
+			humanize.Percent(failed), l.requests, metric.Name))
+	case len(l.histograms) == 1:
+		return fmt.Sprintf("%s is %s, and the slowest of the successful %s took %s.",
+			metric.Name, humanize.Latency(tailOf(highest)), l.requests, phrase.Slowest(highest.MaxNs))
+	case humanize.Latency(tailOf(lowest)) == humanize.Latency(tailOf(highest)):
+		return fmt.Sprintf("%s is %s with each of these variants.", metric.Name, humanize.Latency(tailOf(highest)))
+	}
+	return fmt.Sprintf("%s ranges from %s with %s to %s with %s.", metric.Name,
+		humanize.Latency(tailOf(lowest)), nameOf(lowest), humanize.Latency(tailOf(highest)), nameOf(highest))
+}
+
+// histogramChart returns the latency histogram of the baseline, or nil if no variant has a histogram.
+func histogramChart(r *report.Report) *chart.Chart {
+	l := selectLatencies(r)
+	if l == nil {
+		return nil
+	}
+	return histogramChartOf(r, l.variants[l.reference], l.histograms[l.reference], l.requests)
+}
+
+// Histogram plots the latency of all requests of a variant. It returns nil if they are too few, or
+// if the variant is overloaded.
+func Histogram(r *report.Report, v *answer.VariantSummary) *chart.Chart {
+	if !hasDistribution(v) {
+		return nil
+	}
+	return histogramChartOf(r, v, v.Latency, "requests")
+}
+
+// histogramChartOf plots a variant's histogram up to at least its p99. requests names what it counts.
+func histogramChartOf(r *report.Report, v *answer.VariantSummary, all *results.Histogram, requests string) *chart.Chart {
+	h := &results.Histogram{MaxNs: all.MaxNs, Buckets: all.Buckets} // failed requests have no latency
+	quantile := func(q float64) float64 { return max(1, float64(h.Quantile(q))) }
+	stated := func(q float64) float64 {
+		if latency := statedPercentile(v, all, q); latency < float64(results.FailedLatencyNs) {
+			return max(1, latency)
+		}
+		return 0
+	}
+	x := chart.Linear(max(quantile(0.99), stated(0.99)))
+	numBins := int(min(maxBins, max(maxBins/4, h.Count()/minBinCount)))
+	if quantile(0.99) > maxLinearTail*quantile(0.5) {
+		x = chart.Log(quantile(0), quantile(1)+1)
+		x.WidestLabel = "500 ms"
+	} else { // let the ticks fall on the edges of bins
+		numBins -= numBins % x.Steps()
+	}
+
+	c := &chart.Chart{Title: phrase.Join(" with ", "Latency histogram", phrase.InSentence(r.TitleOf(v)))}
+	edge := func(i int) float64 { return x.At(float64(i) / float64(numBins)) }
+	highest := 0.0
+	for i := range numBins {
+		from, to := edge(i), edge(i+1)
+		if share := h.Share(time.Duration(from), time.Duration(to)); share > 0 {
+			tooltip := fmt.Sprintf("%s to %s: %s", humanize.Latency(from), humanize.Latency(to), humanize.Percent(share))
+			c.Bins = append(c.Bins, chart.Span{From: from, To: to, Height: share, Tooltip: tooltip})
+			highest = max(highest, share)
+		}
+	}
+	c.X = x.Labeled("latency", humanize.Latency[float64])
+	c.Y = chart.Linear(highest).Labeled("share of "+requests, humanize.Percent)
+	for _, key := range []string{results.MetricP50, results.MetricP99} {
+		metric := results.MetricByKey(key)
+		if latency := stated(metric.Quantile); latency > 0 && hasSamplesFor(h, metric) {
+			c.Callouts = append(c.Callouts, chart.Rule{X: latency, Label: metric.Name + " " + humanize.Latency(latency)})
+		}
+	}
+
+	p90 := quantile(0.9)
+	if all.Failed == 0 { // otherwise the tables' p90 is about other requests than this sentence
+		p90 = stated(0.9)
+	}
+	middle := slices.Compact([]string{humanize.Latency(min(quantile(0.1), p90)), humanize.Latency(p90)})
+	c.Takeaway = fmt.Sprintf("The middle 80%% of %s %s took %s, and the slowest took %s.",
+		humanize.Count(float64(h.Count())), requests, phrase.Join(" to ", middle...), phrase.Slowest(h.MaxNs))
+	c.AddCaption(describeRepetitions(v))
+	if beyond := h.Share(time.Duration(edge(numBins)), math.MaxInt64); beyond > 0 {
+		c.AddCaption(fmt.Sprintf("The chart omits %s that took over %s.",
+			humanize.Count(math.Ceil(beyond*float64(h.Count()))), humanize.Latency(edge(numBins))))
+	}
+	if all.Failed > 0 {
+		c.AddCaption(fmt.Sprintf("It excludes %s that failed.", humanize.Count(float64(all.Failed))))
+	}
+	return c
+}

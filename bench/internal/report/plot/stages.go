@@ -1,0 +1,99 @@
+package plot
+
+import (
+	"fmt"
+	"slices"
+
+	"raftlab/bench/internal/answer"
+	"raftlab/bench/internal/answer/stage"
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/doc/chart"
+	"raftlab/bench/internal/report/phrase"
+)
+
+// stageCharts returns a chart for each path and each subset of the requests whose stages are
+// known. The slowest requests have a chart of their own, because they would dwarf the others.
+func stageCharts(r *report.Report) []*chart.Chart {
+	var charts []*chart.Chart
+	for _, path := range stage.Paths {
+		for _, subset := range stage.Subsets {
+			if c := stageChart(r, path, subset); c != nil {
+				charts = append(charts, c)
+			}
+		}
+	}
+	return charts
+}
+
+// stageChart divides the mean latency of a subset of the requests among their stages, for each
+// selected variant. It returns nil if no variant has stages. An overloaded variant has no bar, because
+// its backlog grows with the window and would dwarf the other bars.
+func stageChart(r *report.Report, path stage.Path, subset stage.Subset) *chart.Chart {
+	stages := path.Stages()
+	s := selectVariants(r, func(v *answer.VariantSummary) bool {
+		b := v.Breakdown(stages, subset)
+		return b != nil && !b.ServerOnly && !v.Overloaded
+	})
+	if s == nil {
+		return nil
+	}
+	var breakdowns []*stage.Breakdown
+	longest := 0.0
+	for _, v := range s.variants {
+		b := v.Breakdown(stages, subset)
+		breakdowns = append(breakdowns, b)
+		longest = max(longest, b.TotalNs)
+	}
+	stages = slices.DeleteFunc(stages, func(st stage.Stage) bool {
+		return !slices.ContainsFunc(breakdowns, func(b *stage.Breakdown) bool { return b.Of(st) > 0 })
+	})
+
+	reference := breakdowns[s.reference]
+	c := &chart.Chart{
+		Title:    s.title(phrase.StagesTitle(path, subset)),
+		Takeaway: withCondition(s.names[s.reference], phrase.LargestStage(subset, reference.Largest(), reference.TotalNs)),
+		X:        chart.Linear(longest).Labeled("mean latency", humanize.Latency[float64]),
+		Caption:  phrase.Join(" ", "Stages are in the order of the legend.", s.note),
+	}
+	for _, stage := range stages {
+		c.Legend = append(c.Legend, chart.Key{Text: phrase.StageName(stage), Sample: chart.Solid, Style: stageStyle(stage)})
+	}
+	for i, b := range breakdowns {
+		bar := chart.Bar{Labels: []string{s.label(i)}, Text: humanize.Latency(b.TotalNs)}
+		for _, part := range b.Parts {
+			name := phrase.StageName(part.Stage)
+			share := humanize.Percent(part.MeanNs / b.TotalNs)
+			bar.Segments = append(bar.Segments, chart.Segment{
+				Name:    name,
+				Tooltip: fmt.Sprintf("%s: %s (%s)", name, humanize.Latency(part.MeanNs), share),
+				Style:   stageStyle(part.Stage),
+				Length:  part.MeanNs,
+			})
+		}
+		c.Bars = append(c.Bars, bar)
+	}
+	return c
+}
+
+// stageColors gives a stage the same color in every chart, whichever other stages it has.
+var stageColors = map[stage.Stage]int{
+	stage.Queue:       0,
+	stage.Disk:        1,
+	stage.Replication: 2,
+	stage.Confirm:     2,
+	stage.Apply:       3,
+	stage.CatchUp:     3,
+	stage.Respond:     4,
+	stage.WriteUnsent: 5,
+	stage.GetUnsent:   5,
+	stage.FlowControl: 6,
+	stage.Commit:      7,
+}
+
+func stageStyle(stage stage.Stage) chart.Style {
+	if stage.IsRemainder() {
+		return chart.Rest
+	}
+	return chart.Fill(stageColors[stage])
+}

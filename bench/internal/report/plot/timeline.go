@@ -1,0 +1,294 @@
+package plot
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+
+	"raftlab/bench/internal/answer"
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/param"
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/doc"
+	"raftlab/bench/internal/report/doc/chart"
+	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
+)
+
+// TimelinesSection shows how the throughput or the latency changed during typical trials.
+func TimelinesSection(r *report.Report) doc.Section {
+	charts := Figures(r.Run, timelineCharts(r))
+	return doc.Section{ID: "timelines", Title: "Timelines", Detail: doc.Full, Blocks: []doc.Block{charts}}
+}
+
+const (
+	timeAxisTitle = "time since the measurement began"
+	// maxTimelines is the number of timelines that a page starts with.
+	maxTimelines = 6
+	// maxBurst is the multiple of the usual throughput up to which a timeline's y axis reaches. After
+	// an outage, an open loop sends its whole backlog at once, which would flatten everything else.
+	maxBurst = 3
+)
+
+// timelineCharts returns a timeline for each schedule of events, or nil if the run has no events. Of
+// the variants with the same schedule it shows the baseline, or else the first. If the run compares
+// the downtime of several variants under a single schedule, each of them gets a timeline.
+func timelineCharts(r *report.Report) []*chart.Chart {
+	variants := slices.DeleteFunc(report.WorkingVariants(r), func(v *answer.VariantSummary) bool {
+		return typicalTrial(r, v) == nil
+	})
+	var perSchedule []*answer.VariantSummary
+	for _, v := range variants {
+		i := slices.IndexFunc(perSchedule, func(other *answer.VariantSummary) bool {
+			return !v.Variant.DiffersIn(param.Events.Name, &other.Variant)
+		})
+		switch {
+		case i < 0:
+			perSchedule = append(perSchedule, v)
+		case v.Variant.Baseline && !perSchedule[i].Variant.Baseline:
+			perSchedule[i] = v
+		}
+	}
+	if len(perSchedule) > 1 || !r.Run.Design.IsAbout(results.MetricDowntime) {
+		variants = perSchedule
+	}
+
+	var charts []*chart.Chart
+	for _, v := range variants[:min(len(variants), maxTimelines)] {
+		charts = append(charts, timelineChart(r, v))
+	}
+	return charts
+}
+
+// timelineMetric returns what the timeline of a variant is about: the catch-up time if it is judged by
+// that, and otherwise the downtime.
+func timelineMetric(r *report.Report, v *answer.VariantSummary) *results.Metric {
+	if r.ResultOf(v.Variant.ID).Metric == results.MetricCatchUp {
+		return results.MetricByKey(results.MetricCatchUp)
+	}
+	return results.MetricByKey(results.MetricDowntime)
+}
+
+// typicalTrial returns the median by timelineMetric of a variant's valid trials with planned events,
+// or nil if there are none. An average over trials would blur the edges of the downtime.
+func typicalTrial(r *report.Report, v *answer.VariantSummary) *results.Trial {
+	trials := slices.DeleteFunc(r.Run.TrialsOf(v.Variant.ID, results.TrialMeasured), func(t *results.Trial) bool {
+		hasTimeSeries := len(t.SeriesInWindow()) >= minChartPoints && t.Series[1].OffsetS > 0
+		return t.Outcome != results.OutcomeOK || !hasTimeSeries || !slices.ContainsFunc(t.Events, isPlanned)
+	})
+	if len(trials) == 0 {
+		return nil
+	}
+	metric := timelineMetric(r, v)
+	slices.SortStableFunc(trials, func(a, b *results.Trial) int {
+		return cmp.Compare(trialEstimate(a, metric).Center, trialEstimate(b, metric).Center)
+	})
+	return trials[len(trials)/2]
+}
+
+func isPlanned(e results.Event) bool { return e.Action != "" }
+
+// chartEvents returns a trial's events in order, together with the leader changes in its window that
+// are not among them.
+func chartEvents(t *results.Trial) []results.Event {
+	const toleranceS = 0.1 // the injector polls for a new leader independently of the regular samples
+	events := slices.Clone(t.Events)
+	for _, c := range t.LeaderChanges {
+		isSame := func(e results.Event) bool {
+			return !isPlanned(e) && e.Node == c.To && math.Abs(e.OffsetS-c.OffsetS) < toleranceS
+		}
+		if c.Phase == results.PhaseWindow && !slices.ContainsFunc(t.Events, isSame) {
+			description := fmt.Sprintf("node %d had replaced node %d as the leader", c.To, c.From)
+			events = append(events, results.Event{OffsetS: c.OffsetS, Description: description})
+		}
+	}
+	slices.SortStableFunc(events, func(a, b results.Event) int { return cmp.Compare(a.OffsetS, b.OffsetS) })
+	return events
+}
+
+// timelineChart plots the throughput of a variant's typical trial, with its events and its downtime.
+func timelineChart(r *report.Report, v *answer.VariantSummary) *chart.Chart {
+	t := typicalTrial(r, v)
+	throughput := newTrialSeries(t).throughput
+	var rates []float64
+	for _, p := range throughput.Points {
+		if p.Y.Center > 0 {
+			rates = append(rates, p.Y.Center)
+		}
+	}
+	slices.Sort(rates)
+	var peak, top float64
+	if len(rates) > 0 {
+		peak = rates[len(rates)-1]
+		top = min(peak, maxBurst*rates[len(rates)/2])
+	}
+
+	downtime := r.FormatDowntime(&v.Variant, func(metric string) stats.Estimate {
+		return trialEstimate(t, results.MetricByKey(metric))
+	})
+	c := &chart.Chart{
+		Title:    phrase.Join(" with ", "Throughput over time", phrase.InSentence(r.Label(v))),
+		Takeaway: describeEffect(t, timelineMetric(r, v), downtime),
+		X:        chart.Linear(t.WindowS).Labeled(timeAxisTitle, humanize.Seconds),
+		Y:        chart.Linear(max(1, top)).Labeled("throughput (ops/s)", humanize.Count),
+		Series:   []chart.Series{throughput},
+	}
+	if t.DowntimeNs > 0 {
+		text := "downtime: " + downtime
+		c.Outages = []chart.Span{{From: t.DowntimeStartS, To: t.DowntimeStartS + float64(t.DowntimeNs)/1e9, Tooltip: text}}
+		c.Legend = append(c.Legend, chart.Key{Text: text, Sample: chart.Band, Style: chart.Outage})
+	}
+	addEvents(c, t)
+
+	c.AddCaption(phrase.Capitalize(describeLoop(v)) + ".")
+	if v.Trials > 1 {
+		c.AddCaption(fmt.Sprintf("This is repetition %d, whose %s is closest to the median of the %d trials.",
+			t.Repetition, timelineMetric(r, v).Quantity, v.Trials))
+	}
+	if peak > c.Y.At(1) {
+		c.AddCaption(fmt.Sprintf("Throughput peaks at %s ops/s, off the scale.", humanize.Count(peak)))
+	}
+	return c
+}
+
+// addEvents marks a trial's events in a chart with numbers, which its legend explains.
+func addEvents(c *chart.Chart, t *results.Trial) {
+	for i, e := range chartEvents(t) {
+		number := strconv.Itoa(i + 1)
+		text := fmt.Sprintf("%.2f s: %s", e.OffsetS, e.Description)
+		c.Legend = append(c.Legend, chart.Key{Symbol: number, Text: text})
+		if e.OffsetS <= c.X.At(1) {
+			c.Callouts = append(c.Callouts, chart.Rule{X: e.OffsetS, Label: number, Tooltip: text})
+		}
+	}
+}
+
+// eventRules marks the events of several repetitions.
+func eventRules(trials []*results.Trial) []chart.Rule {
+	var rules []chart.Rule
+	for _, t := range trials {
+		for _, e := range chartEvents(t) {
+			tooltip := fmt.Sprintf("repetition %d: %s at %.2f s", t.Repetition, e.Description, e.OffsetS)
+			rules = append(rules, chart.Rule{X: e.OffsetS, Tooltip: tooltip})
+		}
+	}
+	return rules
+}
+
+// trialEstimate returns the value of a metric in one trial, which is 0 if the trial has none.
+func trialEstimate(t *results.Trial, metric *results.Metric) stats.Estimate {
+	value, _ := metric.Value(t)
+	return stats.Estimate{Center: value, Censored: t.Censored(metric.Key)}
+}
+
+func formatTrialValue(t *results.Trial, metric *results.Metric) string {
+	return phrase.Estimate(metric, trialEstimate(t, metric))
+}
+
+// describeEffect says what followed the first planned event of a trial. metric is the
+// timelineMetric, and downtime the trial's formatted downtime.
+func describeEffect(t *results.Trial, metric *results.Metric, downtime string) string {
+	var effect string
+	switch {
+	case trialEstimate(t, metric).Center <= 0:
+		effect = "throughput averaged " + humanize.Count(t.OpsPerS) + " ops/s over the whole trial"
+	case metric.Key == results.MetricDowntime:
+		effect = "the downtime was " + downtime
+	default:
+		effect = "the " + metric.Quantity + " was " + formatTrialValue(t, metric)
+	}
+	if failed := t.Failed(); failed > 0 {
+		effect += ", and " + humanize.Plural(int(failed), "request") + " failed"
+	}
+	return fmt.Sprintf("After %s, %s.", t.Events[slices.IndexFunc(t.Events, isPlanned)].Description, effect)
+}
+
+// timeSeriesCharts plots a variant's throughput and latency over the measurement window, with one
+// line per repetition. It returns nil if the trials have no time series.
+func timeSeriesCharts(run *results.Run, variant string) []*chart.Chart {
+	trials := slices.DeleteFunc(run.TrialsOf(variant, results.TrialMeasured), func(t *results.Trial) bool {
+		return len(t.SeriesInWindow()) < minChartPoints
+	})
+	var throughputs []chart.Series
+	window := 0.0
+	for _, t := range trials {
+		window = max(window, run.WindowS(t))
+		throughputs = append(throughputs, newTrialSeries(t).throughput)
+	}
+	if len(throughputs) == 0 {
+		return nil
+	}
+
+	x := chart.Linear(window).Labeled(timeAxisTitle, humanize.Seconds)
+	throughput := lineChart("Throughput over time", x, throughputs, "throughput (ops/s)", humanize.Count)
+	throughput.Rules = eventRules(trials)
+	throughput.Takeaway = describeSpread(throughputs)
+	if len(throughputs) > 1 {
+		throughput.AddCaption("Each line is one repetition. Sloping or scattered lines mean that there was no steady state.")
+	}
+	if latency := latencyOverTime(trials, x); latency != nil {
+		return []*chart.Chart{throughput, latency}
+	}
+	return []*chart.Chart{throughput}
+}
+
+// describeSpread states the lowest and the highest throughput of time series, which must have points.
+func describeSpread(all []chart.Series) string {
+	var values []float64
+	for _, p := range chart.Points(all) {
+		values = append(values, p.Y.Center)
+	}
+	return fmt.Sprintf("Throughput varied between %s ops/s and %s ops/s from one interval to another.",
+		humanize.Count(slices.Min(values)), humanize.Count(slices.Max(values)))
+}
+
+// trialSeries holds the lines of one trial over time.
+type trialSeries struct{ throughput, p50, p99, max chart.Series }
+
+// newTrialSeries converts the time series of a trial, which must have at least two intervals. A
+// percentile is empty if the average interval has too few samples for it. Judging each interval by
+// itself would hide the stalls.
+func newTrialSeries(t *results.Trial) trialSeries {
+	var throughput, p50, p99, highest chart.Series
+	throughput.Style = chart.Color(0)
+	if t.Outcome != results.OutcomeOK {
+		throughput.Style = chart.Faint
+	}
+	p50.Style = throughput.Style
+	p99.Style = chart.Color(1)
+	highest.Style = chart.Color(2)
+
+	window := t.SeriesInWindow()
+	interval := window[1].OffsetS
+	perInterval := t.Operations / uint64(len(window))
+	for i, p := range window {
+		add := func(s *chart.Series, y float64, isAfterGap bool) {
+			s.Points = append(s.Points, chart.Point{
+				X:        p.OffsetS + interval/2,
+				Y:        stats.Estimate{Center: y},
+				AfterGap: isAfterGap,
+			})
+		}
+		add(&throughput, float64(p.Operations)/interval, false)
+		addPercentile := func(s *chart.Series, quantile float64, ns int64) {
+			if hasPercentile(p, quantile) && p.P50Ns > 0 && answer.HasSamplesFor(quantile, perInterval) {
+				add(s, float64(ns), i > 0 && !hasPercentile(window[i-1], quantile))
+			}
+		}
+		addPercentile(&p50, 0.5, p.P50Ns)
+		addPercentile(&p99, 0.99, p.P99Ns)
+		if p.MaxNs > 0 {
+			add(&highest, float64(p.MaxNs), i > 0 && window[i-1].Operations == 0) // an outage has no latency
+		}
+	}
+	return trialSeries{throughput: throughput, p50: p50, p99: p99, max: highest}
+}
+
+// hasPercentile reports whether a quantile of an interval's operations falls on an acknowledged
+// one.
+func hasPercentile(p results.Point, quantile float64) bool {
+	return p.Operations > 0 && float64(p.Operations) >= quantile*float64(p.Operations+p.Errors)
+}

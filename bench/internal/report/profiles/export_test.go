@@ -1,0 +1,15 @@
+package profiles
+
+// The tests are in an external package, because their fixtures import this one.
+var (
+	ChangedFunctionsTable = changedFunctionsTable
+	ConcludeProfiles      = concludeProfiles
+	DiffCommand           = diffCommand
+	FunctionsTable        = functionsTable
+	LayerNames            = layerNames
+	LayerStyle            = layerStyle
+	LayersTable           = layersTable
+	MaxFrames             = maxFrames
+	MaxProfileSize        = maxProfileSize
+	ProfileWarnings       = profileWarnings
+)

@@ -1,0 +1,82 @@
+package tables_test
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/report/doc"
+	"raftlab/bench/internal/report/tables"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
+	"raftlab/bench/internal/testsupport/reporttest"
+	"raftlab/bench/internal/testsupport/runtest"
+)
+
+func TestFsyncsExplainBatching(t *testing.T) {
+	for axis, want := range map[string]bool{"batching": true, "lanes": false} {
+		r := reporttest.ReportOfVariants(axis, axis+"=a", axis+"=b")
+		assert.False(t, slices.Contains(tables.ShownMetrics(r, false), results.MetricFsyncs), "%s without a WAL", axis)
+		r.Summary.Variants[0].Metrics[results.MetricFsyncs] = stats.Estimate{Center: 0.2, N: 4}
+		assert.Equal(t, want, slices.Contains(tables.ShownMetrics(r, false), results.MetricFsyncs), axis)
+	}
+}
+
+func TestManyConditionsBecomeSubheadings(t *testing.T) {
+	r := reporttest.ReportOfVariants("clients link-delay disk-delay",
+		"clients=1 link-delay=0s disk-delay=0s", "clients=2 link-delay=1ms disk-delay=1ms")
+	r.Run.Variants[0].Baseline = false // the loads are not compared
+	reporttest.Replan(r)
+	assert.Equal(t, []string{"clients=1 link-delay=0s disk-delay=0s"}, tables.Brief(r, 10)[0].Rows[0])
+}
+
+// A change follows the column of its metric, and a dot plot shows that metric.
+func TestClosedAndOpenLoopsGetATableEach(t *testing.T) {
+	r := reporttest.NewReport(runtest.BothLoops())
+	brief := tables.Brief(r, 10)
+	references := tables.References(r)
+	page := tables.VariantsSection(r).Blocks
+	require.Len(t, brief, 2)
+	require.Len(t, references, 2)
+	for i, want := range []struct{ metric, best, control string }{
+		{metric: "ops/s", best: "batching=greedy", control: "v03"},
+		{metric: "p99", best: "batching=linger", control: "v06"},
+	} {
+		assert.Equal(t, want.metric, brief[i].Columns[2].Heading)
+		assert.Len(t, brief[i].Rows, 2)
+
+		variants := page[i].(doc.ExpandableTable)
+		assert.Equal(t, want.metric, variants.Columns[0].Heading)
+		require.Len(t, variants.Groups, 1)
+		assert.Equal(t, want.best, variants.Groups[0].Rows[0].Name)
+
+		assert.Equal(t, want.metric, references[i].Columns[0].Heading)
+		assert.Equal(t, want.control, references[i].Groups[0].Rows[0].ID)
+	}
+
+	assert.Equal(t, "Compared by p99 latency", brief[1].Title)
+
+	r.Answer.Results[0].Pair = nil // which an abridged table keeps
+	abridged := tables.Brief(r, 3)
+	assert.Len(t, abridged[0].Rows, 1, "the limit is for all tables together")
+	assert.Len(t, abridged[1].Notes, 1)
+}
+
+func TestAbridgedTableKeepsTiedVariants(t *testing.T) {
+	run := runtest.Comparison(runtest.Throughputs{
+		"a=w": {100, 100, 100, 100},
+		"a=x": {130, 130, 130, 130},
+		"a=y": {200, 200, 200, 200},
+		"a=z": {201, 201, 201, 201},
+	})
+	for i := range run.Variants {
+		run.Variants[i].Config = map[string]string{"topology": "simulated"}
+	}
+	var names []string
+	for _, row := range tables.Brief(reporttest.NewReport(run), 3)[0].Rows {
+		names = append(names, row[0])
+	}
+	assert.Equal(t, []string{"a=w", "a=y", "a=z"}, names)
+}

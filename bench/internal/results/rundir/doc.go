@@ -1,0 +1,18 @@
+// Package rundir writes, finds and reads the directory in which a run is recorded.
+//
+//	profiles/
+//		latest                       a link to the most recent run or overview
+//		2026-01-31-quick-1f0c/
+//			run.json                 the [results.Run]; every report is computed from this file
+//			results.txt              the same trials in the format of benchstat
+//			hlog/, pprof/, logs/     what single trials have saved; docs/reports.md lists all files
+//		2026-01-31-overview-9a2e/
+//			.overview                the plan of an overview, whose parts are runs of their own
+//			batching/run.json
+//
+// A run calls [Create] once and [Dir.WriteRun] after every batch. Each file is replaced atomically, so a
+// run that was killed is still readable, and so is one that is in progress. Readers locate a run with
+// [Find] or [List] and load it with [Read], which validates it, because it may come from someone else.
+//
+// The servers of a run keep their data in a [TempDir]. If the run is killed, the next one removes it.
+package rundir

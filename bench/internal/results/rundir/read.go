@@ -1,0 +1,73 @@
+package rundir
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
+
+	"raftlab/bench/internal/results"
+)
+
+// Read reads and validates run.json in a run directory. It returns a *UsageError if the file is
+// missing or corrupt, or if its schema is not [results.Schema].
+func Read(dir string) (*results.Run, error) {
+	path := filepath.Join(dir, RunFile)
+	data, err := os.ReadFile(path) //nolint:gosec // the caller chooses the directory
+	switch {
+	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR):
+		return nil, results.Usagef("%s is not a run directory: %s: %w", dir, RunFile, fs.ErrNotExist)
+	case err != nil:
+		return nil, err
+	}
+
+	// The schema is checked on its own, because the fields of another one may fail to decode.
+	var version struct {
+		Schema int `json:"schema"`
+	}
+	if json.Unmarshal(data, &version) == nil && version.Schema != results.Schema {
+		return nil, results.Usagef("%s has schema %d, but this build reads only schema %d; "+
+			"open its report.html, use the build that wrote it, or repeat the run", path, version.Schema, results.Schema)
+	}
+
+	run := &results.Run{}
+	err = json.Unmarshal(data, run)
+	if typeErr, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		field := cmp.Or(typeErr.Field, "the top-level value")
+		return nil, results.Usagef("%s: %s has type %s, not %s", path, field, typeErr.Value, typeErr.Type)
+	}
+	if err != nil {
+		return nil, results.Usagef("%s is truncated or corrupt: %w at byte %d", path, err, len(data))
+	}
+
+	if err := run.Validate(); err != nil {
+		return nil, results.Usagef("%s: %w", path, err)
+	}
+	return run, nil
+}
+
+// readHeader decodes only the fields of run.json that precede Run.Warnings. Decoding a whole file
+// takes milliseconds, which adds up when listing many runs.
+func readHeader(dir string, run *results.Run) error {
+	const maxHeaderSize = 64 << 10
+
+	file, err := os.Open(filepath.Join(dir, RunFile)) //nolint:gosec // the caller chooses the directory
+	if err != nil {
+		return err
+	}
+	defer func() { _ = file.Close() }()
+
+	var header []byte
+	lines := bufio.NewScanner(io.LimitReader(file, maxHeaderSize))
+	for lines.Scan() && !bytes.HasPrefix(lines.Bytes(), []byte(` "warnings":`)) {
+		header = append(header, lines.Bytes()...)
+	}
+	header = append(bytes.TrimSuffix(header, []byte(",")), '}')
+	return json.Unmarshal(header, run)
+}

@@ -1,0 +1,314 @@
+package warning
+
+// The kinds of warnings. Their entries in wordings say what they mean, and which values they take.
+const (
+	TrialFailed         Kind = "trial-failed"
+	Speedup             Kind = "speedup"
+	Slowdown            Kind = "slowdown"
+	ControlFar          Kind = "control-far"
+	LatentStall         Kind = "latent-stall"
+	Censored            Kind = "censored"
+	CoordinatedOmission Kind = "coordinated-omission"
+	FewSamples          Kind = "few-samples"
+	InvalidTrials       Kind = "invalid-trials"
+	Lag                 Kind = "lag"
+	Misses              Kind = "misses"
+	ReadBackFailed      Kind = "read-back-failed"
+	Indeterminate       Kind = "indeterminate"
+	LeaderChanged       Kind = "leader-changed"
+
+	NotRecovered       Kind = "not-recovered"
+	EventsFailed       Kind = "events-failed"
+	NotCaughtUp        Kind = "not-caught-up"
+	DowntimeUnknown    Kind = "downtime-unknown"
+	ClientLimit        Kind = "client-limit"
+	Backlog            Kind = "backlog"
+	Election           Kind = "election"
+	NoCounters         Kind = "no-counters"
+	Errors             Kind = "errors"
+	ShortSliceErrors   Kind = "short-slice-errors"
+	Unfinished         Kind = "unfinished"
+	ClampedLatency     Kind = "clamped-latency"
+	ShortWindow        Kind = "short-window"
+	BudgetSpent        Kind = "budget-spent"
+	InaccurateLatency  Kind = "inaccurate-latency"
+	FollowerStalled    Kind = "follower-stalled"
+	FollowerTrails     Kind = "follower-trails"
+	FollowerBehind     Kind = "follower-behind"
+	RepeatedSnapshots  Kind = "repeated-snapshots"
+	UncheckedHistories Kind = "unchecked-histories"
+	ProfileFailed      Kind = "profile-failed"
+
+	ControlDiffers      Kind = "control-differs"
+	ControlInconclusive Kind = "control-inconclusive"
+	Drift               Kind = "drift"
+
+	KeysLeft   Kind = "keys-left"
+	TargetNote Kind = "target-note"
+
+	WorkloadLength   Kind = "workload-length"
+	WorkloadFields   Kind = "workload-fields"
+	WorkloadIgnored  Kind = "workload-ignored"
+	WorkloadModified Kind = "workload-modified"
+	KeysLowered      Kind = "keys-lowered"
+	TinyLimit        Kind = "tiny-limit"
+	NoQuorum         Kind = "no-quorum"
+	ReadConsistency  Kind = "read-consistency"
+	OwnBuild         Kind = "own-build"
+	DirtyBuild       Kind = "dirty-build"
+	RaceBuild        Kind = "race-build"
+	FewRepetitions   Kind = "few-repetitions"
+	ExternalCluster  Kind = "external-cluster"
+	SelfProfile      Kind = "self-profile"
+	Colocated        Kind = "colocated"
+	EnvWithheld      Kind = "env-withheld"
+	OutputNotSaved   Kind = "output-not-saved"
+	Steal            Kind = "steal"
+	BusyMachine      Kind = "busy-machine"
+)
+
+// wording holds the texts of one kind of warning, as templates over [Warning.Values]. The functions
+// delta and bounds format the ratio in [Warning.Estimate], and fact repeats the fact.
+type wording struct {
+	kind   Kind
+	fact   string // what happened
+	remedy string // what to do about it, if anything
+	brief  string // replaces both where the warning must fit into a line
+}
+
+// wordings has an entry for each kind. The most serious come first, because a terminal shows only
+// the first few warnings.
+var wordings = []wording{
+	// The analysis finds these in the trials of a run.
+	{kind: TrialFailed, fact: "the trial failed: {{.problem}}"},
+	{
+		kind:   Speedup,
+		fact:   "{{.variant}} was not warmed up and sped up {{.factor}} during its trials",
+		remedy: "use a longer --warmup",
+	},
+	{
+		kind:   Slowdown,
+		fact:   "{{.variant}} was not in a steady state and slowed down by {{.share}} during its trials",
+		remedy: "use a longer --warmup",
+	},
+	{
+		kind: ControlFar,
+		fact: "two identical clusters (the A/A control) differ too much for a verdict (95% CI {{bounds}})",
+	},
+	{kind: LatentStall, fact: "{{.variant}} can stall too, as soon as a follower falls behind"},
+	{kind: Censored, fact: "{{.metric}} with {{.variant}} is {{.value}}, which is only a lower bound"},
+	{
+		kind:   CoordinatedOmission,
+		fact:   "{{.metric}} was measured in a closed loop, which hides stalls (coordinated omission)",
+		remedy: "measure latency at a fixed rate, such as --rate {{.rate}}",
+	},
+	{
+		kind:   FewSamples,
+		fact:   "{{.metric}} was computed from {{.requests}}, but needs {{.needed}} to be reliable",
+		remedy: "use a longer --duration",
+	},
+	{
+		kind: InvalidTrials,
+		fact: "excluded {{.invalid}} of {{.total}} as invalid" +
+			"{{with .trial}}; the first is {{.}}:{{else}}, the first because{{end}} {{.problem}}",
+	},
+	{
+		kind: Lag,
+		fact: "the load generator's own lag accounts for {{if ne .min .max}}{{.min}} to {{end}}{{.max}} of the " +
+			"p99 latency in {{.trials}}",
+		remedy: "to measure the servers alone, run the load generator on a separate machine",
+		brief:  "{{fact}}",
+	},
+	{
+		kind:   Misses,
+		fact:   "only {{.share}} of the reads found their key, so the results partly measure misses",
+		remedy: "check whether the target serves stale reads or drops keys",
+	},
+	{
+		kind: ReadBackFailed,
+		fact: "acknowledged keys could not be read back{{with .error}}: {{.}}" +
+			"{{else}}, so any losses are not counted{{end}}",
+	},
+	{
+		kind: Indeterminate,
+		fact: "the linearizability check is inconclusive, because {{.share}} of its {{.operations}} operations " +
+			"are indeterminate (they failed or got no response)",
+		remedy: "use a lighter load or shorter faults",
+	},
+	{
+		kind: LeaderChanged,
+		fact: "the leader changed {{.changes}}{{with .others}} (it also changed in {{.}} of this variant){{end}}",
+	},
+
+	// The lab records these with a trial.
+	{
+		kind: ShortWindow,
+		fact: "the window is {{with .pause}}too short for think-time={{.}}" +
+			"{{else}}shorter than {{.latencies}} times the latency{{end}}",
+		remedy: "use a longer --duration",
+	},
+	{
+		kind: BudgetSpent,
+		fact: "the {{.phase}} used up its budget before it had counted {{.needed}} {{.name}}, so the results may " +
+			"not hold in the long run",
+		remedy: "use a longer {{.flag}}",
+	},
+	{
+		kind: NotRecovered,
+		fact: "the cluster had not recovered {{.timeout}} after the window, so the downtime is a lower bound",
+	},
+	{
+		kind: EventsFailed,
+		fact: "{{.failed}} of {{.total}} failed, which the results include",
+	},
+	{
+		kind:   NotCaughtUp,
+		fact:   "a node did not catch up under load, so the catch-up time is a lower bound",
+		remedy: "use a longer --duration",
+	},
+	{
+		kind:   FollowerBehind,
+		fact:   "node {{.node}} ended more than {{.lag}} behind the leader, and may not keep up",
+		remedy: "use a longer --duration",
+	},
+	{
+		kind: FollowerTrails,
+		fact: "a follower ended up to {{seconds}} behind the leader, which link-loss can cause by chance",
+	},
+	{
+		kind:   RepeatedSnapshots,
+		fact:   "node {{.node}} needed repeated snapshots",
+		remedy: "raise log-retention",
+	},
+	{
+		kind:   DowntimeUnknown,
+		fact:   "downtime is unknown because there were too many operations to record their completion times",
+		remedy: "set a lower rate",
+	},
+	{
+		kind: ClientLimit,
+		fact: "operations waited for a free client, so the bottleneck may be clients={{.clients}} and not the " +
+			"target",
+		remedy: "try --clients {{.suggested}}",
+	},
+	{
+		kind: Backlog,
+		fact: "clients={{.clients}} did not keep up with rate={{.rate}}, so the load ended with a backlog, which the " +
+			"errors and latencies omit",
+		remedy: "set a lower rate",
+	},
+	{kind: Election, fact: "a leader election occurred during the measurement window"},
+	{kind: NoCounters, fact: "counters are missing because a node exited or did not respond"},
+	{kind: Errors, fact: "operations failed: {{.codes}}{{with .example}}, such as {{.}}{{end}}"},
+	{
+		kind: ShortSliceErrors,
+		fact: "operations failed in short slices, and are not included in the error count: {{.example}}",
+	},
+	{kind: Unfinished, fact: "{{.operations}} still had no response {{.timeout}} after the window"},
+	{
+		kind: ClampedLatency,
+		fact: "operations succeeded after more than the {{.limit}} that a histogram can hold, so mean and maximum " +
+			"latencies are too low, and percentiles count those operations as failed",
+		remedy: "use fewer clients or a lower rate",
+	},
+	{
+		kind: InaccurateLatency,
+		fact: "the load generator lagged too much for accurate latencies; downtime is checked separately",
+	},
+	{kind: FollowerStalled, fact: "{{.error}}, unless it is receiving a snapshot, which may take minutes"},
+	{
+		kind: UncheckedHistories,
+		fact: "{{.unchecked}} of {{.total}} histories could not be checked within {{.timeout}}",
+	},
+	{kind: ProfileFailed, fact: "{{.profile}} profile of {{.process}}: {{.error}}"},
+
+	// The analysis finds these signs of noise.
+	{
+		kind: ControlDiffers,
+		fact: "A/A control differs from its baseline {{.baseline}} by {{delta}} (95% CI {{bounds}}), which " +
+			"happens by chance in 1 of {{.runs}} runs",
+		remedy: "raise --repetitions",
+		brief:  "identical clusters differ (A/A control): {{bounds}}; try --repetitions {{.repetitions}}",
+	},
+	{
+		kind:   ControlInconclusive,
+		fact:   "A/A control is inconclusive (95% CI {{bounds}})",
+		remedy: "raise --repetitions or use a quieter machine",
+		brief:  "noisy A/A control (two identical clusters): {{bounds}}; try --repetitions {{.repetitions}}",
+	},
+	{
+		kind:   Drift,
+		fact:   "no steady state: speed changed by {{delta}} (95% CI {{bounds}}) in the second half of the trials",
+		remedy: "try {{.flag}} {{.length}}",
+		brief:  "speed changed by {{delta}} within the trials; try {{.flag}} {{.length}}",
+	},
+
+	// These are recorded with a run, and require action or change the meaning of its results.
+	{
+		kind:   KeysLeft,
+		fact:   "keys of this run are left in the store ({{.error}})",
+		remedy: "delete all keys that begin with {{.prefix}} (at most {{.keys}}), for example with `{{.command}}`",
+	},
+	{kind: TargetNote, fact: "{{.note}}"},
+
+	// These are recorded with a run, and describe its conditions.
+	{kind: WorkloadLength, fact: "{{.property}} has no effect, because a trial lasts for --duration"},
+	{kind: WorkloadFields, fact: "{{.property}} has no effect, because a put writes the whole record"},
+	{kind: WorkloadIgnored, fact: "these properties are ignored: {{.properties}}"},
+	{kind: WorkloadModified, fact: "workload={{.workload}} is modified: {{.changes}}"},
+	{
+		kind: KeysLowered,
+		fact: "keys={{.keys}} was lowered to {{.lowered}}, so that loading or deleting the keys at rate={{.rate}} " +
+			"takes at most {{.limit}}",
+		remedy: "use --keys {{.keys}} to keep it",
+	},
+	{
+		kind:   TinyLimit,
+		fact:   "every write exceeds {{.setting}}={{.value}} (in bytes), so {{.effect}}",
+		remedy: "{{.remedy}}",
+	},
+	{
+		kind: NoQuorum,
+		fact: "events={{.events}} leaves no quorum with storage=memory, so acknowledged writes cannot be read " +
+			"back",
+		remedy: "use storage=wal to check them",
+	},
+	{
+		kind: ReadConsistency,
+		fact: "the compared targets differ in read consistency: {{.target}} uses the equivalent of " +
+			"read={{.read}}, {{.baseline}} of read={{.baseline_read}}",
+	},
+	{kind: OwnBuild, fact: "topology={{.topology}} measures the raftkv that is built into raftbench, not server-bin"},
+	{kind: DirtyBuild, fact: "built with uncommitted changes: the recorded commit is not the measured code"},
+	{kind: RaceBuild, fact: "built with the race detector: performance is far below that of a normal build"},
+	{
+		kind: FewRepetitions,
+		fact: "confidence intervals need at least {{.needed}} repetitions, but this run has {{.repetitions}}",
+	},
+	{
+		kind: ExternalCluster,
+		fact: "the cluster is not restarted between trials, so its existing data and any other load affect the " +
+			"results",
+	},
+	{
+		kind:   SelfProfile,
+		fact:   "--profile {{.profile}} slows this process down in every trial",
+		remedy: "omit it for results that you compare",
+	},
+	{
+		kind: Colocated,
+		fact: "there are fewer hosts ({{.hosts}}) than pods ({{.pods}}, including the load generator): colocated " +
+			"pods compete for CPU and communicate over loopback",
+	},
+	{
+		kind:   EnvWithheld,
+		fact:   "servers don't inherit {{.variables}} from the shell",
+		remedy: "{{with .flags}}use {{.}}{{end}}",
+	},
+	{kind: OutputNotSaved, fact: "the output of the servers could not be saved: {{.error}}"},
+	{kind: Steal, fact: "other virtual machines took {{.share}} of the CPU time (steal)"},
+	{
+		kind: BusyMachine,
+		fact: "the machine was busy: other programs used {{.share}} of the CPU time during the run",
+	},
+}
