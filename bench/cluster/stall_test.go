@@ -109,7 +109,7 @@ func checkStallLatencies(
 // maxStall.
 func runWithStall(
 	t *testing.T, c *cluster.Cluster, client load.Target, cfg load.Config, stall time.Duration,
-) (r *load.Recording, minStall, maxStall time.Duration) {
+) (r *load.Measurement, minStall, maxStall time.Duration) {
 	t.Helper()
 	node := c.Nodes()[0]
 	stalled := make(chan error, 1)

@@ -36,7 +36,11 @@ func assertExitCode(t *testing.T, want int, err error, name any) {
 func TestExitCodeOfTrials(t *testing.T) {
 	trial := func(variantID string, outcome results.Outcome, operations uint64) results.Trial {
 		return results.Trial{
-			Variant: variantID, Kind: results.TrialMeasured, Repetition: 1, Outcome: outcome, Operations: operations,
+			Variant:    variantID,
+			Kind:       results.TrialMeasured,
+			Repetition: 1,
+			Outcome:    outcome,
+			LoadResult: results.LoadResult{Operations: operations},
 		}
 	}
 	var (
@@ -139,8 +143,12 @@ func TestViolationFailsTheRun(t *testing.T) {
 		trial       results.Trial
 		interrupted bool
 	}{
-		"measured":    {trial: results.Trial{Kind: results.TrialMeasured}},
-		"profile":     {trial: results.Trial{Kind: results.TrialProfile, Outcome: results.OutcomeInvalid, Operations: 5}},
+		"measured": {trial: results.Trial{Kind: results.TrialMeasured}},
+		"profile": {trial: results.Trial{
+			Kind:       results.TrialProfile,
+			Outcome:    results.OutcomeInvalid,
+			LoadResult: results.LoadResult{Operations: 5},
+		}},
 		"interrupted": {trial: results.Trial{Kind: results.TrialMeasured}, interrupted: true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -204,7 +212,7 @@ func TestKeysThatDoNotFitStopTheCommand(t *testing.T) {
 // A result is printed even if its files cannot be written. A directory in the place of a file stands
 // for a disk that has filled up during the run.
 func TestResultSurvivesFailedWrites(t *testing.T) {
-	hlog := (&results.Trial{Variant: "v01", Repetition: 1, Kind: results.TrialMeasured}).FilePrefix() + ".hlog"
+	const hlog = "histograms/v01-r1.hlog"
 	for _, file := range []string{rundir.RunFile, rundir.ResultsFile, page.HTMLFile, hlog} {
 		for _, repetitions := range []string{"1", "2"} {
 			t.Run(file+"/"+repetitions, func(t *testing.T) {

@@ -51,7 +51,12 @@ func recordRun(t *testing.T, id string, throughputs map[string][]float64) string
 // fakeTrial returns a trial of one second with the given throughput, or a failed trial if that is
 // 0.
 func fakeTrial(variantID string, repetition int, throughput float64) results.Trial {
-	trial := results.Trial{Variant: variantID, Repetition: repetition, Kind: results.TrialMeasured, WindowS: 1}
+	trial := results.Trial{
+		Variant:    variantID,
+		Repetition: repetition,
+		Kind:       results.TrialMeasured,
+		LoadResult: results.LoadResult{WindowS: 1},
+	}
 	if throughput == 0 {
 		trial.Outcome = results.OutcomeFailed
 		trial.Problem = "all rejected"

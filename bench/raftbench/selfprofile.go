@@ -20,13 +20,13 @@ func (f *runFlags) startProfile(cmd *cobra.Command) (stop func(), err error) {
 		return nil, cli.Usagef("--profile-dir %s must be outside --out %s, which has to be empty when the run starts",
 			f.profile.Dir, f.out)
 	}
-	recording, err := f.profile.Start()
-	if recording == nil {
+	ownProfile, err := f.profile.Start()
+	if ownProfile == nil {
 		return func() {}, err
 	}
 	return func() {
-		message := "profile of this process: " + recording.ViewCommand()
-		if err := recording.Stop(); err != nil {
+		message := "profile of this process: " + ownProfile.ViewCommand()
+		if err := ownProfile.Stop(); err != nil {
 			message = fmt.Sprintf("failed to write the profile of this process: %v", err)
 		}
 		_, _ = io.WriteString(cmd.ErrOrStderr(), message+"\n")

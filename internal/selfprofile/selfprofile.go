@@ -70,8 +70,8 @@ func (f *Flags) Validate(flags *pflag.FlagSet) error {
 	return nil
 }
 
-// Recording is a profile that is being recorded.
-type Recording struct {
+// Profile is a profile that is being recorded.
+type Profile struct {
 	// Path is the path of the file, which is complete once Stop has returned.
 	Path string
 
@@ -80,11 +80,11 @@ type Recording struct {
 }
 
 // Start starts the profile that valid flags ask for, and returns nil if they ask for none. It returns a
-// usage error if the file cannot be created. A process can have only one Recording at a time, and calls
+// usage error if the file cannot be created. A process can have only one Profile at a time, and calls
 // must not overlap.
 //
 // Start installs no signal handler and logs nothing: the command must call Stop before it exits.
-func (f *Flags) Start() (*Recording, error) {
+func (f *Flags) Start() (*Profile, error) {
 	m, ok := modes[f.Kind]
 	if !ok {
 		return nil, nil
@@ -100,7 +100,7 @@ func (f *Flags) Start() (*Recording, error) {
 
 	process.SetProfiling(f.Kind)
 	options := []func(*profile.Profile){profile.ProfilePath(filepath.Dir(path)), profile.NoShutdownHook, profile.Quiet}
-	return &Recording{Path: path, kind: f.Kind, profiler: profile.Start(append(options, m.options...)...)}, nil
+	return &Profile{Path: path, kind: f.Kind, profiler: profile.Start(append(options, m.options...)...)}, nil
 }
 
 // createFile creates an empty file in dir, or in a new temporary directory if dir is empty.
@@ -118,25 +118,25 @@ func createFile(dir, name string) (path string, err error) {
 }
 
 // Stop completes the file. It fails if nothing could be written.
-func (r *Recording) Stop() error {
-	if r.kind == "mem" {
+func (p *Profile) Stop() error {
+	if p.kind == "mem" {
 		runtime.GC() // the profile covers only the allocations before the last collection
 	}
-	r.profiler.Stop()
+	p.profiler.Stop()
 	process.SetProfiling("")
 
 	// pkg/profile ignores write errors.
-	info, err := os.Stat(r.Path)
+	info, err := os.Stat(p.Path)
 	if err == nil && info.Size() == 0 {
-		err = errors.New(r.Path + " is empty; the disk may be full")
+		err = errors.New(p.Path + " is empty; the disk may be full")
 	}
 	return err
 }
 
 // ViewCommand returns a shell command that opens the file in a browser.
-func (r *Recording) ViewCommand() string {
-	if r.kind == "trace" {
-		return "go tool trace " + printable.ShellQuote(r.Path)
+func (p *Profile) ViewCommand() string {
+	if p.kind == "trace" {
+		return "go tool trace " + printable.ShellQuote(p.Path)
 	}
-	return "go tool pprof -http=: " + printable.ShellQuote(r.Path)
+	return "go tool pprof -http=: " + printable.ShellQuote(p.Path)
 }

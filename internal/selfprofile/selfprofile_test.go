@@ -36,7 +36,7 @@ func TestKinds(t *testing.T) {
 		"cpu": "cpu", "mem": "alloc_space", "block": "delay", "mutex": "delay", "trace": "",
 	} {
 		flags := Flags{Kind: kind, Dir: filepath.Join(t.TempDir(), "new")}
-		recording, err := flags.Start()
+		started, err := flags.Start()
 		require.NoError(t, err)
 		_, err = flags.Start()
 		require.ErrorContains(t, err, "already recording")
@@ -52,10 +52,10 @@ func TestKinds(t *testing.T) {
 		case "mem":
 			assert.Positive(t, runtime.MemProfileRate)
 		}
-		require.NoError(t, recording.Stop())
+		require.NoError(t, started.Stop())
 		assert.Empty(t, process.Profiling())
 
-		data, err := os.ReadFile(recording.Path)
+		data, err := os.ReadFile(started.Path)
 		require.NoError(t, err)
 		if kind == "trace" {
 			assert.Regexp(t, `^go 1\.\d+ trace`, string(data[:16]))
@@ -75,12 +75,12 @@ func plantAllocation() { planted = make([]byte, 1<<20) }
 func TestMemoryProfileHasTheLastAllocation(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))
 	flags := Flags{Kind: "mem", Dir: t.TempDir()}
-	recording, err := flags.Start()
+	started, err := flags.Start()
 	require.NoError(t, err)
 	plantAllocation()
-	require.NoError(t, recording.Stop())
+	require.NoError(t, started.Stop())
 
-	data, err := os.ReadFile(recording.Path)
+	data, err := os.ReadFile(started.Path)
 	require.NoError(t, err)
 	p, err := profile.ParseData(data)
 	require.NoError(t, err)

@@ -38,7 +38,7 @@ func duringSnapshots(trials ...requests) (*analysis.Samples, *answer.VariantSumm
 		t.Histograms = map[string]*results.Histogram{results.AllOperations: results.NewHistogram(h, t.Errors)}
 		t.Response = runtest.Overall(results.NewLatency(h, t.Errors))
 		t.Activity = []results.NodeActivity{{SnapshotsSent: []results.Span{{DurationNs: 10e9}}}}
-		t.SetSnapshotLatency(completions)
+		t.ActivityResult = results.NewActivityResult(t.Activity, completions)
 	}
 	a := analysis.New(runtest.Planned(run))
 	return a.Samples("v01"), &a.Summarize().Variants[0]

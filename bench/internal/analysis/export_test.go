@@ -14,9 +14,11 @@ func PooledP99(trials []*results.Histogram, timeSeries [][]results.Point) (p99 s
 			Repetition: i + 1,
 			Kind:       results.TrialMeasured,
 			Outcome:    results.OutcomeOK,
-			Operations: h.Count(),
-			Response:   map[string]results.Latency{results.AllOperations: {P99Ns: int64(h.Quantile(0.99))}},
-			Histograms: map[string]*results.Histogram{results.AllOperations: h},
+			LoadResult: results.LoadResult{
+				Operations: h.Count(),
+				Response:   map[string]results.Latency{results.AllOperations: {P99Ns: int64(h.Quantile(0.99))}},
+				Histograms: map[string]*results.Histogram{results.AllOperations: h},
+			},
 		})
 	}
 	s := New(run).Samples("v01")

@@ -56,9 +56,9 @@ func TestReadBackDetectsLostPut(t *testing.T) {
 	d := driver.FromSystem(target.System{Name: "map", Connect: connect})
 	client, err := d.NewClient(driver.Options{Endpoints: []string{"here"}})
 	require.NoError(t, err)
-	recording, err := load.Run(t.Context(), cfg, client, nil)
+	result, err := load.Run(t.Context(), cfg, client, nil)
 	require.NoError(t, err)
-	require.Greater(t, recording.Operations, uint64(1000))
+	require.Greater(t, result.Operations, uint64(1000))
 
 	keys := make([]int, cfg.Keys)
 	for i := range keys {
@@ -71,7 +71,7 @@ func TestReadBackDetectsLostPut(t *testing.T) {
 		if r.Key == 3 {
 			assert.Zero(t, r.Revision, "the lost put was not detected")
 		} else {
-			assert.Equal(t, recording.AckedRevisions[r.Key], r.Revision, "key %d", r.Key)
+			assert.Equal(t, result.AckedRevisions[r.Key], r.Revision, "key %d", r.Key)
 		}
 	}
 	require.NoError(t, client.Close())

@@ -1,10 +1,22 @@
-// Package judge answers the question of a run. It is the only place that decides which variants to use and
-// which to avoid, and which two of them a report shows.
+// Package judge answers the question of a run. It is the only place that decides which variants to use and which
+// to avoid, and which two of them a report shows.
 //
-// [Decide] returns one [Result] for each group of the run's [results.Design]. A result has a [Row] for each
-// variant, with its comparison with the baseline and its judgment, and one deciding pair. [Combine] reduces the
-// results of several loads to one more. The conclusion, the tables, the sequence diagram, the profiles, CSV,
-// JSON and the summary of the overview all read these values, and none compares variants again.
+//	a := judge.Decide(analysis.New(run))
+//	for _, row := range a.Results[0].With(answer.Avoid) { ... }
 //
-// Package analysis supplies the estimates. Nothing here words them.
+// [Decide] returns one [answer.Result] for each group of the run's [results.Design]. Package analysis supplies the
+// estimates, and nothing here words them.
+//
+// # How a group is judged
+//
+//  1. Variants that cannot handle the load have failed, and the others are compared with the baseline (group.go).
+//  2. Of variants that the load cannot tell apart, only the first takes part (twins.go).
+//  3. Each remaining variant is compared with each other one. It is to be avoided if another clearly beats it and
+//     it is ahead in nothing, and to be used if no other can be better by more than [stats.EquivalenceMargin].
+//     All others stay undecided, with a reason (advise.go, contest.go).
+//  4. One comparison becomes the deciding pair, preferably one with a single change (pair.go).
+//
+// Steps 2 and 3 apply only to variants that are alternatives. A sweep of the load gets its saturation point instead
+// (sweep.go), and a regression gate keeps its own comparisons (gate.go). [Combine] reduces the results of several
+// loads to one, without averaging them.
 package judge

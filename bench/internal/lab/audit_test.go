@@ -77,33 +77,43 @@ func TestAuditTrial(t *testing.T) {
 		backlog       uint64
 		want, problem string
 	}{
-		"clean": {seen: results.Trial{Counters: map[string]uint64{}}},
+		"clean": {seen: results.Trial{NodeResult: results.NodeResult{Counters: map[string]uint64{}}}},
 		"election": {
-			seen: results.Trial{Counters: map[string]uint64{"elections_won": 1}},
+			seen: results.Trial{
+				NodeResult: results.NodeResult{Counters: map[string]uint64{"elections_won": 1}},
+			},
 			want: "a leader election occurred",
 		},
 		"unplanned exit": {want: "a node exited"},
-		"planned exit":   {seen: results.Trial{Events: []results.Event{{Action: eventscript.ActionKill}}}},
+		"planned exit": {seen: results.Trial{
+			EventResult: results.EventResult{Events: []results.Event{{Action: eventscript.ActionKill}}},
+		}},
 		"unfinished operations": {
-			seen: results.Trial{Counters: map[string]uint64{}, Unfinished: 2},
+			seen: results.Trial{
+				NodeResult: results.NodeResult{Counters: map[string]uint64{}},
+				LoadResult: results.LoadResult{Unfinished: 2},
+			},
 			want: "2 operations still had no response 2s after",
 		},
 		"backlog": {
-			seen:    results.Trial{Counters: map[string]uint64{}},
+			seen:    results.Trial{NodeResult: results.NodeResult{Counters: map[string]uint64{}}},
 			backlog: 1190,
 			want:    "the load ended with a backlog",
 		},
 		"missing keys": {
-			seen:    results.Trial{Counters: map[string]uint64{}},
+			seen:    results.Trial{NodeResult: results.NodeResult{Counters: map[string]uint64{}}},
 			missing: 3,
 			problem: "3 gets did not find a key that had been written",
 		},
 		"errors": {
-			seen: results.Trial{Counters: map[string]uint64{}, Errors: 1, ErrorsByCode: map[string]uint64{"Unknown": 1}},
+			seen: results.Trial{
+				NodeResult: results.NodeResult{Counters: map[string]uint64{}},
+				LoadResult: results.LoadResult{Errors: 1, ErrorsByCode: map[string]uint64{"Unknown": 1}},
+			},
 			want: "operations failed: Unknown, such as a bug",
 		},
 		"errors in short slices": {
-			seen:        results.Trial{Counters: map[string]uint64{}},
+			seen:        results.Trial{NodeResult: results.NodeResult{Counters: map[string]uint64{}}},
 			shortErrors: 1,
 			want:        "operations failed in short slices, and are not included in the error count: a bug",
 		},
@@ -111,7 +121,7 @@ func TestAuditTrial(t *testing.T) {
 		tr := newTestTrial(newTestPlanner(t, ""), 0, 1)
 		tr.result = c.seen
 		measured := &tr.result
-		tr.audit(&load.Recording{
+		tr.audit(&load.Measurement{
 			Config:   load.Config{BacklogTimeout: backlogTimeout},
 			NotFound: c.missing, CountSliceErrors: c.shortErrors, Backlog: c.backlog, FirstError: "a bug",
 		})
@@ -151,10 +161,12 @@ func TestAuditLag(t *testing.T) {
 		{lag: 6000, response: 6000, downtime: 59_000, want: "lag of 6 ms exceeds 10% of the downtime of 59 ms"},
 	} {
 		measured := &results.Trial{
-			Outcome:    results.OutcomeOK,
-			DowntimeNs: c.downtime * us,
-			Response:   map[string]results.Latency{"all": {P99Ns: c.response * us}},
-			Service:    map[string]results.Latency{"all": {P99Ns: c.service * us}},
+			Outcome:        results.OutcomeOK,
+			DowntimeResult: results.DowntimeResult{DowntimeNs: c.downtime * us},
+			LoadResult: results.LoadResult{
+				Response: map[string]results.Latency{"all": {P99Ns: c.response * us}},
+				Service:  map[string]results.Latency{"all": {P99Ns: c.service * us}},
+			},
 		}
 		primaryMetric := results.MetricP99
 		if c.downtime > 0 {
@@ -182,13 +194,13 @@ func (s *hangingTarget) Do(ctx context.Context, _ *load.Op) load.Result {
 
 // In the percentiles, unfinished operations count as slower than all others.
 func TestUnfinishedOperationsCountInPercentiles(t *testing.T) {
-	rec, err := load.Run(t.Context(), load.Config{
+	measured, err := load.Run(t.Context(), load.Config{
 		Clients: 2, Keys: 10, ValueSize: 8,
 		Duration: 500 * time.Millisecond, DrainTimeout: time.Millisecond,
 	}, &hangingTarget{}, nil)
 	require.NoError(t, err)
 	var trial results.Trial
-	evaluateLoad(&trial, rec)
+	trial.LoadResult = results.NewLoadResult(measured)
 	assert.EqualValues(t, 1, trial.Operations)
 	assert.EqualValues(t, 2, trial.Unfinished)
 	assert.Equal(t, results.FailedLatencyNs, trial.Response["all"].P50Ns)
@@ -200,10 +212,10 @@ func TestMaxStageDuration(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const latency = 261 * time.Millisecond
 		cfg := load.Config{Clients: 1, Keys: 1, Duration: time.Second}
-		rec, err := load.Run(t.Context(), cfg, fixedLatencyTarget(latency), nil)
+		measured, err := load.Run(t.Context(), cfg, fixedLatencyTarget(latency), nil)
 		require.NoError(t, err)
-		assert.Zero(t, (&measurement{load: rec}).maxStageDuration())
-		assert.InEpsilon(t, latency, (&measurement{load: rec, wasSuspended: true}).maxStageDuration(), 0.01)
+		assert.Zero(t, (&measurement{load: measured}).maxStageDuration())
+		assert.InEpsilon(t, latency, (&measurement{load: measured, wasSuspended: true}).maxStageDuration(), 0.01)
 	})
 }
 
@@ -215,10 +227,10 @@ func TestClientTimesOfAGrowingBacklog(t *testing.T) {
 			Clients: 1, Keys: 1, Rate: 200, Arrivals: load.Even, Duration: time.Second,
 			DrainTimeout: time.Minute, BacklogTimeout: time.Minute,
 		}
-		rec, err := load.Run(t.Context(), cfg, fixedLatencyTarget(10*time.Millisecond), nil)
+		measured, err := load.Run(t.Context(), cfg, fixedLatencyTarget(10*time.Millisecond), nil)
 		require.NoError(t, err)
 		stages := results.Stages{Writes: &results.Breakdown{}, Gets: &results.Breakdown{}}
-		stages.SetClientTimes(rec)
+		stages.SetClientTimes(measured)
 		w := stages.Writes
 		assert.InEpsilonSlice(t, []float64{10e6, 10e6, 507.5e6, 1002.5e6},
 			[]float64{w.Service.MeanNs, w.Service.SlowestNs, w.Response.MeanNs, w.Response.SlowestNs}, 0.01)

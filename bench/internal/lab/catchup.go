@@ -59,7 +59,7 @@ func (t *trial) meterCatchUp(ctx context.Context, node uint64) fault.Usage {
 		processes, _ := after.Since(before)
 		return &results.CatchUpUsage{
 			Node:        node,
-			Utilization: t.utilization(&results.Trial{Processes: processes}, after.At.Sub(before.At), &busy),
+			Utilization: t.utilization(&results.Trial{NodeResult: results.NodeResult{Processes: processes}}, after.At.Sub(before.At), &busy),
 			RSSBytes:    after.Usage[testbed.NodeName(node)].GetPeakRssBytes(),
 		}
 	}

@@ -49,7 +49,7 @@ func TestAttributeUsage(t *testing.T) {
 	}
 	r.Counters = map[string]uint64{"writes": 200}
 	s.setGeneratorUsage(&r)
-	s.attributeUsage(&r, &load.Recording{Operations: 100, WarmupOperations: 150}) // 50 before the first slice, 100 skipped
+	s.attributeUsage(&r, &load.Measurement{Operations: 100, WarmupOperations: 150}) // 50 before the first slice, 100 skipped
 	assert.Equal(t, map[string]results.Process{
 		results.ProcessGenerator: {CPUS: 1, AllocBytes: 1000, AllocCount: 10},
 		"node1":                  {CPUS: 2, AllocBytes: 2000, AllocCount: 20},
@@ -143,9 +143,17 @@ func TestScheduleRound(t *testing.T) {
 // The short slices determine the ratio between the trials, and the long ones their level.
 func TestApplyShortSlices(t *testing.T) {
 	trials := []results.Trial{
-		{Variant: "a", Outcome: results.OutcomeOK, OpsPerS: 100, BytesPerS: 1000},
-		{Variant: "b", Outcome: results.OutcomeOK, OpsPerS: 100, BytesPerS: 1000},
-		{Variant: "c", Outcome: results.OutcomeInvalid, OpsPerS: 7},
+		{
+			Variant:    "a",
+			Outcome:    results.OutcomeOK,
+			LoadResult: results.LoadResult{OpsPerS: 100, BytesPerS: 1000},
+		},
+		{
+			Variant:    "b",
+			Outcome:    results.OutcomeOK,
+			LoadResult: results.LoadResult{OpsPerS: 100, BytesPerS: 1000},
+		},
+		{Variant: "c", Outcome: results.OutcomeInvalid, LoadResult: results.LoadResult{OpsPerS: 7}},
 	}
 	constant := func(opsPerS float64) []stats.Slice {
 		return slices.Repeat([]stats.Slice{{Operations: opsPerS, Seconds: 1}}, 3)
@@ -156,5 +164,9 @@ func TestApplyShortSlices(t *testing.T) {
 	assert.InDelta(t, 200, trials[1].OpsPerS, 1e-9)
 	assert.InDelta(t, 2000, trials[1].BytesPerS, 1e-9)
 	assert.Equal(t, &results.ShortSlices{Group: 5, Count: 3}, trials[0].ShortSlices)
-	assert.Equal(t, results.Trial{Variant: "c", Outcome: results.OutcomeInvalid, OpsPerS: 7}, trials[2])
+	assert.Equal(t, results.Trial{
+		Variant:    "c",
+		Outcome:    results.OutcomeInvalid,
+		LoadResult: results.LoadResult{OpsPerS: 7},
+	}, trials[2])
 }

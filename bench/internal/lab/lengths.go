@@ -104,19 +104,19 @@ func (t *trial) adoptLengths(cfg *load.Config) {
 
 // checkWindow warns if the window of a healthy closed loop was too short for its operations. A time
 // slice never is, and neither is the window of a target that was fast in its warm-up and then stalled.
-func (t *trial) checkWindow(rec *load.Recording) (w warning.Warning, applies bool) {
-	cfg := &rec.Config
-	isWhole := len(t.batch.Jobs) == 1 && !rec.Interrupted
-	isHealthy := rec.Errors+rec.Unfinished == 0 && len(t.variant.Settings.Events) == 0
+func (t *trial) checkWindow(measured *load.Measurement) (w warning.Warning, applies bool) {
+	cfg := &measured.Config
+	isWhole := len(t.batch.Jobs) == 1 && !measured.Interrupted
+	isHealthy := measured.Errors+measured.Unfinished == 0 && len(t.variant.Settings.Events) == 0
 	needed := float64(minWindowLatencies * cfg.Clients) // each client completes one operation per latency
-	wasFast := float64(rec.WarmupOperations)*cfg.Duration.Seconds() > needed*cfg.Warmup.Seconds()
-	if cfg.Rate > 0 || !isWhole || !isHealthy || wasFast || float64(rec.Operations) >= needed {
+	wasFast := float64(measured.WarmupOperations)*cfg.Duration.Seconds() > needed*cfg.Warmup.Seconds()
+	if cfg.Rate > 0 || !isWhole || !isHealthy || wasFast || float64(measured.Operations) >= needed {
 		return warning.Warning{}, false
 	}
-	latency := max(time.Duration(rec.ResponseAll().ValueAtPercentile(50)), slices.Max(rec.MaxOverrun[:]))
+	latency := max(time.Duration(measured.ResponseAll().ValueAtPercentile(50)), slices.Max(measured.MaxOverrun[:]))
 	w = warning.ShortWindow.New("latencies", minWindowLatencies)
 	if cfg.ThinkTime > 0 && cfg.Duration >= minWindowLatencies*latency { // the pauses explain the low count
-		if rec.Operations > 0 {
+		if measured.Operations > 0 {
 			return warning.Warning{}, false
 		}
 		w.Values["pause"] = cfg.ThinkTime.String()
@@ -126,11 +126,11 @@ func (t *trial) checkWindow(rec *load.Recording) (w warning.Warning, applies boo
 }
 
 // shortfallWarning words what a load lacked when its budget ran out.
-func shortfallWarning(rec *load.Recording) warning.Warning {
-	s := rec.Shortfall
-	phase, flag, length := "window", "--duration", rec.Window()
+func shortfallWarning(measured *load.Measurement) warning.Warning {
+	s := measured.Shortfall
+	phase, flag, length := "window", "--duration", measured.Window()
 	if s.InWarmup {
-		phase, flag, length = "warm-up", "--warmup", rec.Config.Warmup
+		phase, flag, length = "warm-up", "--warmup", measured.Config.Warmup
 	}
 	w := warning.BudgetSpent.New("phase", phase, "flag", flag, "needed", s.Needed, "name", s.Name)
 	w.Estimate.Center = length.Seconds() * float64(s.Needed) / float64(max(1, s.Count))

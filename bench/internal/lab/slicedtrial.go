@@ -196,7 +196,7 @@ func (t *slicedTrial) evaluate(ctx context.Context) error {
 	if err := t.signal(syscall.SIGCONT); err != nil {
 		return err
 	}
-	m := &measurement{load: t.pool.Recording(), before: t.before, followers: t.followers, wasSuspended: true}
+	m := &measurement{load: t.pool.Measurement(), before: t.before, followers: t.followers, wasSuspended: true}
 	m.after = t.trial.sample(ctx)
 	// gRPC may have closed a connection while the node was suspended, and needs a retry to reconnect.
 	for retries := 0; m.after.Nodes() < m.before.Nodes() && retries < 3; retries++ {
@@ -221,11 +221,11 @@ func (t *slicedTrial) setGeneratorUsage(r *results.Trial) {
 
 // attributeUsage reduces the trial's resource usage and counters to the part that its measured
 // operations caused, without those that were skipped at the start of each slice.
-func (t *slicedTrial) attributeUsage(r *results.Trial, rec *load.Recording) {
+func (t *slicedTrial) attributeUsage(r *results.Trial, measured *load.Measurement) {
 	measuredFraction := 1.0
-	if rec.Operations > 0 {
-		skipped := rec.WarmupOperations - t.warmupOperations
-		measuredFraction = float64(rec.Operations) / float64(rec.Operations+skipped)
+	if measured.Operations > 0 {
+		skipped := measured.WarmupOperations - t.warmupOperations
+		measuredFraction = float64(measured.Operations) / float64(measured.Operations+skipped)
 	}
 	scale := func(n uint64) uint64 { return uint64(math.Round(measuredFraction * float64(n))) }
 	for name, p := range r.Processes {

@@ -35,7 +35,7 @@ func TestCPUUtilization(t *testing.T) {
 		"remote generator": {generator: "host:1", processes: complete, want: ofGenerator},
 	} {
 		measured := &trial{
-			result:    results.Trial{Processes: tt.processes},
+			result:    results.Trial{NodeResult: results.NodeResult{Processes: tt.processes}},
 			notes:     notebook{run: &results.Run{Environment: results.Environment{Cores: 4}}},
 			generator: &loadSource{addr: tt.generator},
 		}

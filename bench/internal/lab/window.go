@@ -137,14 +137,14 @@ func (t *trial) measureWindow(ctx context.Context) (err error) {
 		return err
 	}
 
-	m.load = result.Recording
+	m.load = result.Load
 	t.recordLengths(lengths{Warmup: m.load.Config.Warmup, Window: m.load.Config.Duration})
 	t.loadTime += m.load.Config.Warmup + m.load.Window()
 	t.evaluate(&m)
 	t.recordUtilization(m.after.At.Sub(m.before.At), &m.busy)
 	if recorder != nil {
-		t.result.Activity = recorder.Finish(ctx, t.bed.Nodes.Nodes(), windowStart, m.load.Window())
-		t.result.SetSnapshotLatency(m.load.Completions)
+		spans := recorder.Finish(ctx, t.bed.Nodes.Nodes(), windowStart, m.load.Window())
+		t.result.ActivityResult = results.NewActivityResult(spans, m.load.Completions)
 	}
 	if profiler != nil {
 		profiler.Finish(ctx, &t.result)

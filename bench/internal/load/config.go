@@ -95,13 +95,13 @@ type Config struct {
 	// operations in flight then count neither as acknowledged nor as failed. Only Run uses it.
 	Interrupt <-chan struct{} `json:"-"`
 	// EndWindow, if it is closed during the window, moves the end of the window to that moment. Unlike
-	// after Interrupt, the recording is like that of a load with a shorter Duration. Only Run uses it.
+	// after Interrupt, the measurement is like that of a load with a shorter Duration. Only Run uses it.
 	EndWindow <-chan struct{} `json:"-"`
 	// Interval is the resolution of the time series. The default is one second.
 	Interval time.Duration
-	// MaxCompletions is the capacity of Recording.Completions. Each entry takes 16 bytes.
+	// MaxCompletions is the capacity of Measurement.Completions. Each entry takes 16 bytes.
 	MaxCompletions int
-	// SampledKeys is the maximum number of Recording.Histories. Each history takes 56 KB.
+	// SampledKeys is the maximum number of Measurement.Histories. Each history takes 56 KB.
 	SampledKeys int
 	// Requests, if not nil, receives single operations of Run or of a Pool.
 	Requests *RequestLog `json:"-"`
@@ -113,7 +113,7 @@ type Config struct {
 	// that were due in the window. The default is DrainTimeout.
 	BacklogTimeout time.Duration
 	// DropsBacklog makes an open loop stop sending at BacklogTimeout, and wait for the operations in
-	// flight as usual. Those that it has not sent are the [Recording.Backlog], and have not failed.
+	// flight as usual. Those that it has not sent are the [Measurement.Backlog], and have not failed.
 	DropsBacklog bool `json:",omitempty"`
 	// RecoveryTimeout limits the wait for a target that is down when the window ends; 0 disables
 	// that wait. One client keeps sending until an operation of each class is acknowledged, and

@@ -277,7 +277,7 @@ func (c *windowCounter) check() {
 	switch length := p.length(&t); {
 	case e.now()-c.respondedAt >= c.patience: // a longer window would only delay the news of a stall
 	case length <= t.elapsed:
-		e.recording.Shortfall = cmp.Or(p.shortfall(&t), e.recording.Shortfall)
+		e.measurement.Shortfall = cmp.Or(p.shortfall(&t), e.measurement.Shortfall)
 	default:
 		c.expectedEnd = e.windowStart() + length
 		c.nextCheck += min(c.step, p.limits.Max-t.elapsed)

@@ -20,7 +20,7 @@ func TestEndWindowEqualsAShorterDuration(t *testing.T) {
 	} {
 		cfg.Keys = 10
 		cfg.RecoveryTimeout = time.Minute
-		run := func(duration, endAfter time.Duration) (r *Recording, elapsed time.Duration) {
+		run := func(duration, endAfter time.Duration) (r *Measurement, elapsed time.Duration) {
 			synctest.Test(t, func(t *testing.T) {
 				end := make(chan struct{})
 				defer time.AfterFunc(endAfter, func() { close(end) }).Stop()

@@ -67,7 +67,7 @@
 //
 // With Config.Counting, each of the two ends on what it has counted. It ends before its planned length if it
 // has plenty of operations, and continues beyond that while it lacks those latencies, operations of the
-// rarest kind, or a [Setback] that matters. A budget of work bounds both, and Recording.Shortfall says what
+// rarest kind, or a [Setback] that matters. A budget of work bounds both, and Measurement.Shortfall says what
 // was missing if it ran out. A steady throughput never ends either: a target can be steady at twice its true
 // speed until its first setback.
 //
@@ -89,11 +89,11 @@
 // After the window, both wait up to Config.DrainTimeout for operations in flight, but an open loop
 // that is behind its schedule waits only up to Config.BacklogTimeout, and in the whole
 // window of a closed loop, each response restarts the timeout. The operations that remain
-// are reported as Recording.Unfinished. If Config.RecoveryTimeout is set, both timeouts start when
+// are reported as Measurement.Unfinished. If Config.RecoveryTimeout is set, both timeouts start when
 // the target serves again, and the operations that were not sent in the window remain as
-// Recording.Backlog instead.
+// Measurement.Backlog instead.
 //
 // Only acknowledged operations enter the latency histograms, which merge without loss. The counts
-// in the .hlog file, in the intervals and in Recording.Operations therefore agree. Errors are
+// in the .hlog file, in the intervals and in Measurement.Operations therefore agree. Errors are
 // counted by gRPC status code, except that a permanent error (see [IsPermanent]) stops the load.
 package load

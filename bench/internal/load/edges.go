@@ -10,7 +10,7 @@ import (
 // A crossing is an acknowledged operation that was in flight at the start or the end of a window.
 type crossing struct {
 	class      Class
-	bytes      float64       // its part of Recording.ValueBytes
+	bytes      float64       // its part of Measurement.ValueBytes
 	start, end time.Duration // when it was due, and when it completed
 	// overtaken is the bytes of the operations that lay wholly in the window and completed before
 	// this one. It is 0 unless the values differ in size.
@@ -32,10 +32,10 @@ func (e *edges) add(c crossing) {
 	e.crossings = append(e.crossings, c)
 }
 
-// prorate sets the EdgeOperations, EdgeOperationsByClass and EdgeBytes of a finished recording.
+// prorate sets the EdgeOperations, EdgeOperationsByClass and EdgeBytes of a finished measurement.
 // Each is prorated on its own, because the operations at the edges are not typical: a slow one is
 // the likelier to cross an edge. It must not be called before all clients have stopped.
-func (e *edges) prorate(r *Recording, w *window) {
+func (e *edges) prorate(r *Measurement, w *window) {
 	// A fixed order also keeps the sums from depending on the order of the clients.
 	slices.SortFunc(e.crossings, func(a, b crossing) int {
 		return cmp.Or(cmp.Compare(a.end, b.end), cmp.Compare(a.start, b.start), cmp.Compare(a.bytes, b.bytes))

@@ -37,7 +37,7 @@ type execution struct {
 	isSlice bool
 	// atLeastOne makes each client send at least one counted operation, even after the window.
 	atLeastOne bool
-	// countsOnly keeps the operations of the window out of the recording. They are counted in
+	// countsOnly keeps the operations of the window out of the measurement. They are counted in
 	// acknowledged or failed, and otherwise treated as warm-up.
 	countsOnly bool
 
@@ -57,7 +57,7 @@ type execution struct {
 	growth      growth
 	stagger     stagger
 
-	maxOverrun [numClasses]atomic.Uint64 // see Recording.MaxOverrun
+	maxOverrun [numClasses]atomic.Uint64 // see Measurement.MaxOverrun
 	probing    atomic.Bool               // one of the clients is running probe
 	recovery   *recovery
 }
@@ -94,11 +94,11 @@ func (e *execution) drive(ctx context.Context, monitor func() error) error {
 	defer context.AfterFunc(ctx, stop)()
 
 	e.base = time.Now()
-	if e.recording.Start.IsZero() {
-		e.recording.Start = e.base.Add(e.origin)
-		e.recording.End = e.recording.Start
+	if e.measurement.Start.IsZero() {
+		e.measurement.Start = e.base.Add(e.origin)
+		e.measurement.End = e.measurement.Start
 	}
-	e.origin = e.recording.Start.Sub(e.base)
+	e.origin = e.measurement.Start.Sub(e.base)
 	e.recovery = newRecovery()
 
 	var watchdog, clients sync.WaitGroup
@@ -148,17 +148,17 @@ func (e *execution) drive(ctx context.Context, monitor func() error) error {
 	cancel()
 	watchdog.Wait()
 
-	e.recording.Config.Clients = int(e.growth.clients.Load())
+	e.measurement.Config.Clients = int(e.growth.clients.Load())
 	for class := range numClasses {
-		e.recording.MaxOverrun[class] = time.Duration(e.maxOverrun[class].Load())
+		e.measurement.MaxOverrun[class] = time.Duration(e.maxOverrun[class].Load())
 	}
 	if e.pacer != nil {
 		if err == nil {
 			e.due = e.cfg.countDue(e.windowStart(), e.windowEnd())
 		}
-		e.recording.DrainTime += max(0, time.Duration(e.lastCompletion.Load())-e.windowEnd())
+		e.measurement.DrainTime += max(0, time.Duration(e.lastCompletion.Load())-e.windowEnd())
 	} else {
-		e.recording.Unfinished += uint64(e.unfinished.Load())
+		e.measurement.Unfinished += uint64(e.unfinished.Load())
 	}
 	return cmp.Or(ctx.Err(), context.Cause(e.ctx), err)
 }
@@ -315,7 +315,7 @@ func (e *execution) runClient(ctx context.Context, client int, sender Sender, wo
 		e.complete(client, op.class(), due, start, end, result.Err)
 		if result.Err != nil {
 			if e.pacer != nil && start >= e.windowEnd() && e.stopped.Load() && e.recovered.Load() {
-				return // the operation is part of Recording.Backlog
+				return // the operation is part of Measurement.Backlog
 			}
 			if !e.handleError(ctx, op.class(), due, result.Err) {
 				return
@@ -386,7 +386,7 @@ func (e *execution) addCrossing(op *Op, result *Result, due, end time.Duration) 
 	e.edges.add(c)
 }
 
-// count counts an operation of the window that is kept out of the recording.
+// count counts an operation of the window that is kept out of the measurement.
 func (e *execution) count(result *Result) {
 	if result.Err != nil {
 		e.failed.Add(1)

@@ -11,7 +11,7 @@ import (
 )
 
 // runGrowing runs an open loop of 1,000 ops/s that starts with 4 clients.
-func runGrowing(t *testing.T, maxClients int, h handler) *Recording {
+func runGrowing(t *testing.T, maxClients int, h handler) *Measurement {
 	t.Helper()
 	target := newFakeTarget(h)
 	r, err := Run(t.Context(), Config{

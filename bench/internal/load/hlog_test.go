@@ -67,7 +67,7 @@ func TestHlogRoundTrip(t *testing.T) {
 	})
 }
 
-// An outage leaves empty intervals under every tag, also in the recording of a remote load generator.
+// An outage leaves empty intervals under every tag, also in the measurement of a remote load generator.
 func TestHlogKeepsEmptyIntervals(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		target := newFakeTarget(func(ctx context.Context, since time.Duration, _ *Op) Result {
@@ -81,7 +81,7 @@ func TestHlogKeepsEmptyIntervals(t *testing.T) {
 		require.NoError(t, err)
 		data, err := json.Marshal(local)
 		require.NoError(t, err)
-		var remote Recording
+		var remote Measurement
 		require.NoError(t, json.Unmarshal(data, &remote))
 		assert.Equal(t, local.ResponseAll(), remote.ResponseAll())
 

@@ -134,10 +134,10 @@ func TestAllOperationTypes(t *testing.T) {
 			assert.Zero(t, store.putsWithoutTheGet, "%+v", tt)
 			assert.Equal(t, tt.distribution != Uniform, store.onInsertedKeys > 0, "%+v", tt)
 
-			// Check the recording as it would arrive from a remote load generator.
+			// Check the measurement as it would arrive from a remote load generator.
 			data, err := json.Marshal(local)
 			require.NoError(t, err)
-			var r Recording
+			var r Measurement
 			require.NoError(t, json.Unmarshal(data, &r))
 
 			count := func(class Class) uint64 { return uint64(r.Response(class).TotalCount()) }

@@ -103,10 +103,10 @@ func TestMemoryIsBounded(t *testing.T) {
 func BenchmarkInterval(b *testing.B) {
 	cfg := Config{Clients: 4, Keys: 10}.withDefaults()
 	s := &Pool{
-		cfg:       cfg,
-		recorder:  newRecorder(&cfg, 2),
-		interval:  newCounts(&cfg),
-		recording: &Recording{Config: cfg, counts: newCounts(&cfg)},
+		cfg:         cfg,
+		recorder:    newRecorder(&cfg, 2),
+		interval:    newCounts(&cfg),
+		measurement: &Measurement{Config: cfg, counts: newCounts(&cfg)},
 	}
 	for b.Loop() {
 		for i := range 1000 {

@@ -15,19 +15,19 @@ import (
 //
 // A Pool is not safe for concurrent use.
 type Pool struct {
-	cfg       Config
-	ctx       context.Context
-	cancel    context.CancelCauseFunc
-	target    Target
-	senders   []Sender
-	workloads []*workload
-	recorder  *recorder
-	pacer     *pacer // nil in a closed loop
-	recording *Recording
-	interval  *counts                   // scratch space, reset after each interval
-	due       uint64                    // number of operations that are due in an open loop's window
-	abandoned [numClasses]atomic.Uint64 // operations that were sent but received no response
-	recovered atomic.Bool               // the target was serving after the window; see Config.RecoveryTimeout
+	cfg         Config
+	ctx         context.Context
+	cancel      context.CancelCauseFunc
+	target      Target
+	senders     []Sender
+	workloads   []*workload
+	recorder    *recorder
+	pacer       *pacer // nil in a closed loop
+	measurement *Measurement
+	interval    *counts                   // scratch space, reset after each interval
+	due         uint64                    // number of operations that are due in an open loop's window
+	abandoned   [numClasses]atomic.Uint64 // operations that were sent but received no response
+	recovered   atomic.Bool               // the target was serving after the window; see Config.RecoveryTimeout
 
 	// OnSliceEnd, if not nil, is called after the last response of each slice, before the pool
 	// spends CPU time on aggregating the results.
@@ -42,12 +42,12 @@ type Pool struct {
 func NewPool(ctx context.Context, cfg Config, target Target) (*Pool, error) {
 	cfg = cfg.withDefaults()
 	p := &Pool{
-		cfg:       cfg,
-		target:    target,
-		workloads: newWorkloads(&cfg),
-		recorder:  newRecorder(&cfg, runtime.GOMAXPROCS(0)),
-		recording: &Recording{Config: cfg, counts: newCounts(&cfg)},
-		interval:  newCounts(&cfg),
+		cfg:         cfg,
+		target:      target,
+		workloads:   newWorkloads(&cfg),
+		recorder:    newRecorder(&cfg, runtime.GOMAXPROCS(0)),
+		measurement: &Measurement{Config: cfg, counts: newCounts(&cfg)},
+		interval:    newCounts(&cfg),
 	}
 	if cfg.isOpenLoop() {
 		p.pacer = newPacer(&cfg)
@@ -82,12 +82,12 @@ func (p *Pool) RunSlice(ctx context.Context, skip, length time.Duration) (Interv
 	if err != nil {
 		return Interval{}, err
 	}
-	p.recording.End = p.recording.End.Add(iv.Length)
+	p.measurement.End = p.measurement.End.Add(iv.Length)
 	return p.endInterval(iv), nil
 }
 
 // CountSlice is like RunSlice, but only counts the operations, which makes it cheap enough for
-// slices of a few milliseconds. The interval it returns has no latencies. In the recording, these
+// slices of a few milliseconds. The interval it returns has no latencies. In the measurement, these
 // operations appear as warm-up and take up no time. Those that fail are in CountSliceErrors rather
 // than in Errors, which would overstate the error rate. length must be positive.
 func (p *Pool) CountSlice(ctx context.Context, skip, length time.Duration) (Interval, error) {
@@ -96,7 +96,7 @@ func (p *Pool) CountSlice(ctx context.Context, skip, length time.Duration) (Inte
 	iv, err := p.runSlice(ctx, e)
 	iv.Operations = e.acknowledged.Load()
 	iv.Errors = e.failed.Load()
-	p.recording.CountSliceErrors += iv.Errors
+	p.measurement.CountSliceErrors += iv.Errors
 	return iv, err
 }
 
@@ -119,7 +119,7 @@ func (p *Pool) runSlice(ctx context.Context, e *execution) (Interval, error) {
 	p.Stalled = p.Stalled || e.stopped.Load()
 
 	length := e.window.Load().length()
-	iv := Interval{Offset: p.recording.Window(), Length: length, Warmup: length == 0}
+	iv := Interval{Offset: p.measurement.Window(), Length: length, Warmup: length == 0}
 	if iv.Warmup {
 		iv.SlowestLatency = e.classTimes.slowest(e.now())
 	}
@@ -129,7 +129,7 @@ func (p *Pool) runSlice(ctx context.Context, e *execution) (Interval, error) {
 	return iv, nil
 }
 
-// endInterval moves everything that was recorded since the previous interval into the recording,
+// endInterval moves everything that was recorded since the previous interval into the measurement,
 // and returns iv with its counts filled in.
 func (p *Pool) endInterval(iv Interval) Interval {
 	c := p.interval
@@ -137,7 +137,7 @@ func (p *Pool) endInterval(iv Interval) Interval {
 	if iv.Warmup {
 		iv.Operations = c.warmupOperations
 		iv.Errors = c.warmupErrors
-		p.recording.counts.warmupOperations += c.warmupOperations
+		p.measurement.counts.warmupOperations += c.warmupOperations
 		// This goroutine wakes up some microseconds after the warm-up has ended, so c may already
 		// hold operations of the window. They stay in c and become part of the first interval.
 		c.resetWarmup()
@@ -148,16 +148,16 @@ func (p *Pool) endInterval(iv Interval) Interval {
 	iv.Operations = c.operations
 	iv.Errors = c.totalErrors()
 	if !iv.isEmptyDrain() {
-		p.recording.addInterval(&iv, c)
+		p.measurement.addInterval(&iv, c)
 	}
-	p.recording.counts.add(c)
+	p.measurement.counts.add(c)
 	return iv
 }
 
-// Recording returns the combined result of all slices. Call it once, after the last slice. Its
+// Measurement returns the combined result of all slices. Call it once, after the last slice. Its
 // window is the sum of the slices, and its WarmupOperations include the skipped operations.
-func (p *Pool) Recording() *Recording {
-	r := p.recording
+func (p *Pool) Measurement() *Measurement {
+	r := p.measurement
 	p.recorder.swap(r.counts) // CountSlice leaves its counts in the recorder
 	if p.pacer != nil {
 		finished := r.counts.operations + r.counts.totalErrors()
@@ -178,8 +178,8 @@ func (p *Pool) Recording() *Recording {
 // failedByClass breaks the errors and the unfinished operations down by class. Operations that were
 // due but never sent have no class yet, so they are split according to the configured ratios.
 func (p *Pool) failedByClass() [numClasses]uint64 {
-	failed := p.recording.counts.errorsByClass
-	unsent := p.recording.Unfinished
+	failed := p.measurement.counts.errorsByClass
+	unsent := p.measurement.Unfinished
 	for class := range numClasses {
 		abandoned := min(unsent, p.abandoned[class].Load())
 		failed[class] += abandoned

@@ -14,7 +14,7 @@ import (
 )
 
 // runFiveSlices runs five slices with a pause after each, as if other targets were interleaved.
-func runFiveSlices(t *testing.T, s *Pool, skip, length time.Duration, before func()) *Recording {
+func runFiveSlices(t *testing.T, s *Pool, skip, length time.Duration, before func()) *Measurement {
 	t.Helper()
 	for range 5 {
 		before()
@@ -22,7 +22,7 @@ func runFiveSlices(t *testing.T, s *Pool, skip, length time.Duration, before fun
 		require.NoError(t, err)
 		time.Sleep(time.Second)
 	}
-	rec := s.Recording()
+	rec := s.Measurement()
 	s.Close()
 	synctest.Wait()
 	return rec
@@ -45,7 +45,7 @@ func TestPoolRecordsSlowOperations(t *testing.T) {
 		s, err := NewPool(t.Context(), testConfig(), f)
 		require.NoError(t, err)
 		rec := runFiveSlices(t, s, 20*time.Millisecond, 100*time.Millisecond, func() { start = time.Now() })
-		checkRecording(t, rec, f)
+		checkMeasurement(t, rec, f)
 		// Each client starts 15 recorded operations per slice, at 21, 28, ..., 112 and 119 ms.
 		assert.EqualValues(t, 5*4*15, rec.Operations)
 		assert.EqualValues(t, 5*4*3, rec.WarmupOperations)
@@ -100,7 +100,7 @@ func TestPoolDrainTimeout(t *testing.T) {
 		defer s.Close()
 		_, err = s.RunSlice(t.Context(), 0, 100*time.Millisecond)
 		require.NoError(t, err)
-		if rec := s.Recording(); rec.Unfinished != 4 || rec.Operations != 0 {
+		if rec := s.Measurement(); rec.Unfinished != 4 || rec.Operations != 0 {
 			t.Errorf("%d unfinished, %d done, %v", rec.Unfinished, rec.Operations, err)
 		}
 		ctx, cancel := context.WithCancel(t.Context())
@@ -129,14 +129,14 @@ func TestPoolCountSlice(t *testing.T) {
 		assert.EqualValues(t, 6, counted.Operations)
 		assert.Equal(t, 30*time.Millisecond, counted.Length)
 
-		rec := s.Recording()
+		rec := s.Measurement()
 		assert.Equal(t, recorded.Operations, rec.Operations)
 		assert.Equal(t, recorded.Length, rec.Window())
 		assert.EqualValues(t, 4+6, rec.WarmupOperations, "the skipped and the counted operations")
 	})
 }
 
-// The errors of a recording come from the same slices as its operations, so their ratio is the
+// The errors of a measurement come from the same slices as its operations, so their ratio is the
 // error rate of the target.
 func TestCountSliceKeepsErrorRate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -163,7 +163,7 @@ func TestCountSliceKeepsErrorRate(t *testing.T) {
 			assert.EqualValues(t, 40, counted.Errors)
 		}
 
-		rec := s.Recording()
+		rec := s.Measurement()
 		assert.EqualValues(t, 20, rec.Operations)
 		assert.EqualValues(t, 20, rec.Errors)
 		assert.EqualValues(t, 80, rec.CountSliceErrors)

@@ -185,7 +185,7 @@ func valueBytes(op *Op, result *Result) uint64 {
 	return uint64(len(op.Value))
 }
 
-// bytesOf returns an operation's part of Recording.ValueBytes.
+// bytesOf returns an operation's part of Measurement.ValueBytes.
 func (c *Config) bytesOf(op *Op, result *Result) float64 {
 	return float64(valueBytes(op, result)) + c.scannedBytes(uint64(result.Scanned))
 }

@@ -27,7 +27,7 @@ func downUntil(back time.Duration, blocks bool) *fakeTarget {
 }
 
 // resumedAt returns when the first operation of a class was acknowledged after the window, or 0.
-func resumedAt(r *Recording, class Class) time.Duration {
+func resumedAt(r *Measurement, class Class) time.Duration {
 	for _, c := range r.Completions {
 		if c.Class == class && !c.Failed && c.End >= r.Window() {
 			return c.End

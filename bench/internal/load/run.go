@@ -10,16 +10,16 @@ import (
 // errInterrupted stops the clients when Config.Interrupt is closed.
 var errInterrupted = errors.New("the window was interrupted")
 
-// Run drives the target through warm-up, measurement window and drain, and returns the recording.
+// Run drives the target through warm-up, measurement window and drain, and returns the measurement.
 //
 // If onInterval is not nil, Run calls it on the caller's goroutine after each interval, so a slow
 // callback delays the next interval. The window begins when the last warm-up interval ends. Without
 // a warm-up, that interval is empty.
 //
-// Run returns an error and no recording if a client cannot connect or if ctx is done. Errors of
-// individual operations are counted in the recording, except that the first permanent error (see
+// Run returns an error and no measurement if a client cannot connect or if ctx is done. Errors of
+// individual operations are counted in the measurement, except that the first permanent error (see
 // [IsPermanent]) stops the load immediately and is returned.
-func Run(ctx context.Context, cfg Config, target Target, onInterval func(Interval)) (*Recording, error) {
+func Run(ctx context.Context, cfg Config, target Target, onInterval func(Interval)) (*Measurement, error) {
 	s, err := NewPool(ctx, cfg, target)
 	if err != nil {
 		return nil, err
@@ -46,13 +46,13 @@ func Run(ctx context.Context, cfg Config, target Target, onInterval func(Interva
 	switch {
 	case errors.Is(err, errInterrupted):
 		w.end = min(w.end, time.Duration(e.interruptedAt.Load()))
-		s.recording.Interrupted = true
-		s.recording.Unfinished = 0
+		s.measurement.Interrupted = true
+		s.measurement.Unfinished = 0
 	case err != nil:
 		return nil, err
 	}
-	s.recording.End = s.recording.Start.Add(w.length())
-	s.recording.Config.BacklogTimeout = e.backlogTimeout()
+	s.measurement.End = s.measurement.Start.Add(w.length())
+	s.measurement.Config.BacklogTimeout = e.backlogTimeout()
 
 	// What remains is the last interval of a closed loop, or the drain of an open loop.
 	last := Interval{Offset: recordedUntil - w.start, Length: w.end - recordedUntil}
@@ -63,7 +63,7 @@ func Run(ctx context.Context, cfg Config, target Target, onInterval func(Interva
 	if last = s.endInterval(last); !last.isEmptyDrain() {
 		onInterval(last)
 	}
-	r := s.Recording()
+	r := s.Measurement()
 	if !r.Interrupted && (e.pacer == nil || r.Operations > 0) {
 		e.edges.prorate(r, &w)
 	}
@@ -102,7 +102,7 @@ func (e *execution) recordIntervals(
 	ctx context.Context, expected time.Duration, onInterval func(Interval),
 ) (time.Duration, error) {
 	begin := e.windowStart()
-	e.recording.Start = e.base.Add(begin)
+	e.measurement.Start = e.base.Add(begin)
 	interval := e.cfg.Interval
 	if c := e.cfg.Counting; c != nil && c.SetsInterval {
 		interval = checkInterval(expected)
@@ -136,7 +136,7 @@ func (e *execution) passWindow(ctx context.Context, until time.Duration, counter
 			e.cutWindow()
 			return nil
 		case <-e.cfg.Interrupt:
-			e.recording.Config.Duration = counter.expectedEnd - e.windowStart()
+			e.measurement.Config.Duration = counter.expectedEnd - e.windowStart()
 			e.interruptedAt.Store(int64(e.now()))
 			return cmp.Or(ctx.Err(), errInterrupted)
 		case <-ctx.Done():
@@ -156,5 +156,5 @@ func (e *execution) cutWindow() {
 	w.end = min(w.end, e.now()+time.Nanosecond)
 	e.window.Store(&w)
 	e.signalCut()
-	e.recording.Config.Duration = w.length()
+	e.measurement.Config.Duration = w.length()
 }

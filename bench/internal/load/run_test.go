@@ -95,9 +95,9 @@ func isNear(got int64, want time.Duration) bool {
 	return d.Abs() <= want/1000+1
 }
 
-// checkRecording asserts that all counts of a recording are consistent, and that its acknowledged
+// checkMeasurement asserts that all counts of a measurement are consistent, and that its acknowledged
 // revisions match those of the target.
-func checkRecording(t *testing.T, r *Recording, f *fakeTarget) {
+func checkMeasurement(t *testing.T, r *Measurement, f *fakeTarget) {
 	t.Helper()
 	var hlog bytes.Buffer
 	require.NoError(t, r.WriteHlog(&hlog, ""))
@@ -175,7 +175,7 @@ func TestOpenLoopAvoidsCoordinatedOmission(t *testing.T) {
 		c.Duration = 10 * time.Second
 		r, err := Run(t.Context(), c, f, nil)
 		require.NoError(t, err)
-		checkRecording(t, r, f)
+		checkMeasurement(t, r, f)
 		assert.EqualValues(t, 1000, r.Operations)
 		assert.Zero(t, r.Errors)
 		assert.Zero(t, r.Unfinished)
@@ -221,7 +221,7 @@ func TestClosedLoopHidesStall(t *testing.T) {
 		c.Duration = 10 * time.Second
 		r, err := Run(t.Context(), c, f, nil)
 		require.NoError(t, err)
-		checkRecording(t, r, f)
+		checkMeasurement(t, r, f)
 		// There are 500 operations before the stall, one during it and 399 after it. The operation that
 		// ends at exactly 10 s is outside the window.
 		if r.Operations != 900 || r.Unfinished != 0 {
@@ -233,7 +233,7 @@ func TestClosedLoopHidesStall(t *testing.T) {
 	})
 }
 
-// TestWindowAccounting compares the counts of a recording with the target's own record.
+// TestWindowAccounting compares the counts of a measurement with the target's own record.
 func TestWindowAccounting(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
@@ -255,7 +255,7 @@ func TestWindowAccounting(t *testing.T) {
 				var reported []Interval
 				r, err := Run(t.Context(), c, f, func(iv Interval) { reported = append(reported, iv) })
 				require.NoError(t, err)
-				checkRecording(t, r, f)
+				checkMeasurement(t, r, f)
 				// The target is not overloaded, so each operation starts exactly when it is due.
 				if want := f.countAcknowledged(c.Warmup, c.Warmup+c.Duration, !c.isOpenLoop()); r.Operations != want || want == 0 {
 					t.Errorf("%d operations, the target counted %d", r.Operations, want)
@@ -320,7 +320,7 @@ func TestOverloadIsDrained(t *testing.T) {
 		c.Duration = 2 * time.Second
 		r, err := Run(t.Context(), c, f, nil)
 		require.NoError(t, err)
-		checkRecording(t, r, f)
+		checkMeasurement(t, r, f)
 		if r.Operations != 2000 || r.Unfinished != 0 || r.DrainTime != 2*time.Second {
 			t.Errorf("%d operations, %d unfinished, drained for %v", r.Operations, r.Unfinished, r.DrainTime)
 		}
@@ -361,7 +361,7 @@ func TestDrainTimeout(t *testing.T) {
 		start := time.Now()
 		r, err := Run(t.Context(), c, f, nil)
 		require.NoError(t, err)
-		checkRecording(t, r, f)
+		checkMeasurement(t, r, f)
 		took := time.Since(start)
 		assert.Equal(t, c.Duration+c.DrainTimeout, took, "took %v", took)
 		if r.Operations != 0 || r.Errors != 0 || r.Unfinished != uint64(c.Clients) {
@@ -412,7 +412,7 @@ func TestErrorsAreCountedByCode(t *testing.T) {
 		c.Rate = 1000
 		r, err := Run(t.Context(), c, f, nil)
 		require.NoError(t, err)
-		checkRecording(t, r, f)
+		checkMeasurement(t, r, f)
 		// Each error lasts for 100 ms, or 100 operations, and occurs twice.
 		want := map[string]uint64{"Unavailable": 200, "ResourceExhausted": 200, "Unknown": 200, "DeadlineExceeded": 200}
 		if !maps.Equal(r.ErrorsByCode, want) || r.Operations != 200 {
@@ -432,7 +432,7 @@ func TestClosedLoopBacksOff(t *testing.T) {
 		c.Duration = 10 * time.Second
 		r, err := Run(t.Context(), c, f, nil)
 		require.NoError(t, err)
-		checkRecording(t, r, f)
+		checkMeasurement(t, r, f)
 		if r.Errors < 90 || r.Errors > 120 {
 			t.Errorf("%d operations in ten seconds", r.Errors)
 		}

@@ -101,9 +101,9 @@ func (e *execution) warmUp(ctx context.Context, onInterval func(Interval)) (time
 			// An operation that has ended at this very moment may already have counted as warm-up.
 			e.setWindow(e.now()+time.Nanosecond, iv.Window)
 		}
-		e.recording.Config.Duration = iv.Window
-		e.recording.Config.Warmup = length
-		e.recording.Shortfall = e.cfg.warmupPhase().shortfall(&t)
+		e.measurement.Config.Duration = iv.Window
+		e.measurement.Config.Warmup = length
+		e.measurement.Shortfall = e.cfg.warmupPhase().shortfall(&t)
 		onInterval(iv)
 		return window, nil
 	}

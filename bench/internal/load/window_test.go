@@ -30,8 +30,8 @@ func burstyLink(batches ...int) handler {
 	}
 }
 
-// runInFakeTime returns the recording of a load, after checking that it is consistent.
-func runInFakeTime(t *testing.T, c Config, handle handler) (r *Recording) {
+// runInFakeTime returns the measurement of a load, after checking that it is consistent.
+func runInFakeTime(t *testing.T, c Config, handle handler) (r *Measurement) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeTarget(handle)
@@ -43,7 +43,7 @@ func runInFakeTime(t *testing.T, c Config, handle handler) (r *Recording) {
 			}
 		})
 		require.NoError(t, err)
-		checkRecording(t, r, f)
+		checkMeasurement(t, r, f)
 		longest := r.Window()
 		if c.countsWindow() {
 			longest = c.DurationRange.Max

@@ -6,6 +6,18 @@ import (
 	"raftlab/bench/internal/load"
 )
 
+// ActivityResult says when the nodes did the things that can hold up a request.
+type ActivityResult struct {
+	// Activity says what the nodes did during the window. Only measured trials of raftkv have it, and
+	// not if they ran in time slices or at --endpoints.
+	Activity []NodeActivity `json:"activity,omitempty"`
+	// SnapshotP99Ns is the p99 of the operations that were due while a node was sending a snapshot, or
+	// 0; see [NewActivityResult].
+	SnapshotP99Ns int64 `json:"snapshot_p99_ns,omitempty"`
+	// SnapshotHistogram holds the response times of these operations.
+	SnapshotHistogram *Histogram `json:"snapshot_histogram,omitempty"`
+}
+
 // NodeActivity says when a node did the things that can hold up a request. To bound its size, the
 // window is divided into [ActivityParts] parts, and each list has only the longest span that begins in
 // each part.
@@ -70,13 +82,14 @@ func snapshotLatency(t *Trial) (Sample, bool) {
 	return sample, sample.Value > 0
 }
 
-// SetSnapshotLatency sets SnapshotP99Ns and SnapshotHistogram from the trial's Activity, if any
-// operation was due during a transfer. The p99 of the whole window cannot replace them, because
+// NewActivityResult adds to the activity of the nodes the latency of the operations that were due while
+// a snapshot was being sent. The p99 of the whole window cannot replace it, because
 // that includes the lasting cost of another follower.
-func (t *Trial) SetSnapshotLatency(completions []load.Completion) {
+func NewActivityResult(activity []NodeActivity, completions []load.Completion) ActivityResult {
+	r := ActivityResult{Activity: activity}
 	var transfers []Span
-	for i := range t.Activity {
-		transfers = append(transfers, t.Activity[i].SnapshotsSent...)
+	for i := range activity {
+		transfers = append(transfers, activity[i].SnapshotsSent...)
 	}
 
 	latencies := load.NewHistogram()
@@ -93,7 +106,8 @@ func (t *Trial) SetSnapshotLatency(completions []load.Completion) {
 		}
 	}
 	if latencies.TotalCount() > 0 || failed > 0 {
-		t.SnapshotHistogram = NewHistogram(latencies, failed)
-		t.SnapshotP99Ns, _ = NewLatency(latencies, failed).atQuantile(snapshotQuantile)
+		r.SnapshotHistogram = NewHistogram(latencies, failed)
+		r.SnapshotP99Ns, _ = NewLatency(latencies, failed).atQuantile(snapshotQuantile)
 	}
+	return r
 }

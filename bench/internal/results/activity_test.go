@@ -31,8 +31,10 @@ func TestSnapshotLatency(t *testing.T) {
 		"few operations": {transfers: []Span{{OffsetS: 1, DurationNs: 6e7}}, wantMs: 2},
 		"failures":       {transfers: []Span{{OffsetS: 0.9, DurationNs: 1e9}}, wantMs: 60e3},
 	} {
-		trial := Trial{Activity: []NodeActivity{{Node: 1, SnapshotsSent: tt.transfers}}}
-		trial.SetSnapshotLatency(completions)
+		trial := Trial{
+			ActivityResult: ActivityResult{Activity: []NodeActivity{{Node: 1, SnapshotsSent: tt.transfers}}},
+		}
+		trial.ActivityResult = NewActivityResult(trial.Activity, completions)
 		value, isKnown := MetricByKey(MetricSnapshotP99).Value(&trial)
 		assert.InDelta(t, tt.wantMs, value/1e6, 0.01, name)
 		assert.Equal(t, tt.wantMs > 0, isKnown, name)

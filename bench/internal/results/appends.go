@@ -1,5 +1,13 @@
 package results
 
+// CaptureResult describes the stretch of a trial in which its messages were recorded.
+type CaptureResult struct {
+	// Recording is the name of the file with a stretch of the messages, relative to the run directory.
+	Recording string `json:"recording,omitempty"`
+	// Appends summarizes that stretch.
+	Appends Appends `json:"appends,omitzero"`
+}
+
 // Appends summarizes the appends with entries in the recorded stretch of a trial.
 type Appends struct {
 	// Count is the number of appends that were recorded in full, except for those with a paced chunk.

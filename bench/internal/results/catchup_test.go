@@ -8,8 +8,10 @@ import (
 
 func TestMemoryIsThatOfTheNodeThatCatchesUp(t *testing.T) {
 	trial := &Trial{
-		Processes:    map[string]Process{"node1": {RSSBytes: 900}, "node2": {RSSBytes: 500}},
-		CatchUpUsage: &CatchUpUsage{Node: 2, RSSBytes: 300},
+		NodeResult: NodeResult{
+			Processes: map[string]Process{"node1": {RSSBytes: 900}, "node2": {RSSBytes: 500}},
+		},
+		EventResult: EventResult{CatchUpUsage: &CatchUpUsage{Node: 2, RSSBytes: 300}},
 	}
 	got, ok := MetricByKey(MetricPeakMemory).Value(trial)
 	assert.True(t, ok)

@@ -2,6 +2,15 @@ package results
 
 import "raftlab/bench/internal/results/warning"
 
+// LagResult says which node led, and how far the others were behind it.
+type LagResult struct {
+	// FollowerLags has a time series for each follower. It is nil at --endpoints, and if the nodes
+	// report no applied index.
+	FollowerLags []FollowerLag `json:"follower_lags,omitempty"`
+	// LeaderChanges lists the changes up to the end of the window. They are unknown in the same cases.
+	LeaderChanges []LeaderChange `json:"leader_changes,omitempty"`
+}
+
 // FollowerLag is the time series of how far one node was behind the leader.
 type FollowerLag struct {
 	// Node is the ID of the node.

@@ -75,44 +75,32 @@ func responsePercentile(op string, quantile float64) Rule {
 	})
 }
 
-// SetLatencies fills in t.Response and t.Service from a recording, both for all operations and for
+// setLatencies fills in Response, Service and Histograms, both for all operations and for
 // each operation type that occurred.
-func (t *Trial) SetLatencies(rec *load.Recording) {
-	failed := rec.Errors + rec.Unfinished
-	t.Response = map[string]Latency{AllOperations: NewLatency(rec.ResponseAll(), failed)}
-	t.Service = map[string]Latency{AllOperations: NewLatency(rec.ServiceAll(), failed)}
-	t.Histograms = nil
-	t.setHistogram(AllOperations, rec.ResponseAll(), failed)
+func (r *LoadResult) setLatencies(measured *load.Measurement) {
+	failed := measured.Errors + measured.Unfinished
+	r.Response = map[string]Latency{AllOperations: NewLatency(measured.ResponseAll(), failed)}
+	r.Service = map[string]Latency{AllOperations: NewLatency(measured.ServiceAll(), failed)}
+	r.Histograms = map[string]*Histogram{AllOperations: NewHistogram(measured.ResponseAll(), failed)}
 
 	for _, op := range operationTypes {
-		if rec.Config.Large.Size == 0 && IsSizeClass(op.name) {
+		if measured.Config.Large.Size == 0 && IsSizeClass(op.name) {
 			continue
 		}
 		var failed uint64
 		for _, class := range op.classes {
-			failed += rec.FailedByClass[class]
+			failed += measured.FailedByClass[class]
 		}
-		response := rec.Response(op.classes...)
+		response := measured.Response(op.classes...)
 		if response.TotalCount() == 0 && failed == 0 {
 			continue
 		}
-		if uint64(response.TotalCount()) < t.Response[AllOperations].Count {
-			t.setHistogram(op.name, response, failed)
+		if uint64(response.TotalCount()) < r.Response[AllOperations].Count {
+			r.Histograms[op.name] = NewHistogram(response, failed)
 		}
-		t.Response[op.name] = NewLatency(response, failed)
-		t.Service[op.name] = NewLatency(rec.Service(op.classes...), failed)
+		r.Response[op.name] = NewLatency(response, failed)
+		r.Service[op.name] = NewLatency(measured.Service(op.classes...), failed)
 	}
-}
-
-// setHistogram records the histogram of an operation type if the trial is a measured one.
-func (t *Trial) setHistogram(op string, h *load.Histogram, failed uint64) {
-	if t.Kind != TrialMeasured {
-		return
-	}
-	if t.Histograms == nil {
-		t.Histograms = map[string]*Histogram{}
-	}
-	t.Histograms[op] = NewHistogram(h, failed)
 }
 
 // HistogramOf returns the histogram of the response times of one operation type, or of AllOperations.
@@ -132,13 +120,13 @@ func (t *Trial) HistogramOf(op string) *Histogram {
 // IncludeOverrun raises the maximum latencies to cover the operations that a closed loop had in
 // flight at the end of its window. Otherwise, a stall that outlasts the window would not appear in
 // any latency.
-func (t *Trial) IncludeOverrun(rec *load.Recording) {
+func (t *Trial) IncludeOverrun(measured *load.Measurement) {
 	for op, latency := range t.Response {
 		for _, class := range ClassesOf(op) {
-			if overrun := int64(rec.MaxOverrun[class]); overrun > latency.MaxNs {
+			if overrun := int64(measured.MaxOverrun[class]); overrun > latency.MaxNs {
 				latency.MaxNs = overrun
 				t.Response[op] = latency
-				if rec.Config.Rate == 0 { // an interrupted open loop has service times of its own
+				if measured.Config.Rate == 0 { // an interrupted open loop has service times of its own
 					t.Service[op] = latency
 				}
 			}

@@ -22,7 +22,9 @@ func TestLatencyPercentiles(t *testing.T) {
 	h.Record(3*time.Millisecond, 450)  // p99
 	h.Record(4*time.Millisecond, 45)   // p99.9
 	h.Record(5*time.Millisecond, 5)    // max
-	trial := &Trial{Response: map[string]Latency{AllOperations: NewLatency(h, 0)}}
+	trial := &Trial{
+		LoadResult: LoadResult{Response: map[string]Latency{AllOperations: NewLatency(h, 0)}},
+	}
 
 	want := 0.0
 	for _, m := range Percentiles(AllOperations) {
@@ -68,7 +70,7 @@ func (put putFunc) Open(context.Context, int) (load.Sender, error) {
 	}, nil
 }
 
-// mixedTrial measures 2,000 ops/s of which 0.5% are puts. The recording passes through JSON, as
+// mixedTrial measures 2,000 ops/s of which 0.5% are puts. The measurement passes through JSON, as
 // that of a remote load generator does.
 func mixedTrial(t *testing.T, put putFunc) Trial {
 	t.Helper()
@@ -77,19 +79,20 @@ func mixedTrial(t *testing.T, put putFunc) Trial {
 		cfg := load.Config{
 			Clients: 64, Rate: 2000, Keys: 10, ValueSize: 8, ReadRatio: 0.995, Duration: 2 * time.Second, Seed: 1,
 		}
-		rec, err := load.Run(t.Context(), cfg, put, nil)
+		measured, err := load.Run(t.Context(), cfg, put, nil)
 		require.NoError(t, err)
-		encoded, err = json.Marshal(rec)
+		encoded, err = json.Marshal(measured)
 		require.NoError(t, err)
 	})
 
-	var rec load.Recording
-	require.NoError(t, json.Unmarshal(encoded, &rec))
+	var measured load.Measurement
+	require.NoError(t, json.Unmarshal(encoded, &measured))
 	trial := Trial{
-		Variant: "v01", Kind: TrialMeasured, Outcome: OutcomeOK, WindowS: 2,
-		Operations: rec.Operations, OpsPerS: rec.OpsPerSecond(), Errors: rec.Errors, Unfinished: rec.Unfinished,
+		Variant: "v01",
+		Kind:    TrialMeasured,
+		Outcome: OutcomeOK,
 	}
-	trial.SetLatencies(&rec)
+	trial.LoadResult = NewLoadResult(&measured)
 	return trial
 }
 

@@ -30,7 +30,10 @@ func TestLookupsReportUnknownNames(t *testing.T) {
 
 // Half of a slow operation lies in the window, and so does half of its traffic.
 func TestUsageIsPerProratedOperation(t *testing.T) {
-	trial := &Trial{WindowS: 1, Operations: 1, OpsPerS: 1.5, Counters: map[string]uint64{CounterWireBytes: 3e6}}
+	trial := &Trial{
+		LoadResult: LoadResult{WindowS: 1, Operations: 1, OpsPerS: 1.5},
+		NodeResult: NodeResult{Counters: map[string]uint64{CounterWireBytes: 3e6}},
+	}
 	bytes, _ := MetricByKey(MetricWireBytes).Value(trial)
 	assert.Equal(t, 2e6, bytes)
 }

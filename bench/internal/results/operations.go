@@ -224,10 +224,10 @@ func operationThroughput(op operationType) Metric {
 	}
 }
 
-// SetEdgeOperations fills in t.EdgeOperations from a recording.
-func (t *Trial) SetEdgeOperations(rec *load.Recording) {
+// edgeOperations returns the value for [LoadResult.EdgeOperations].
+func edgeOperations(measured *load.Measurement) map[string]float64 {
 	edges := map[string]float64{}
-	for class, n := range rec.EdgeOperationsByClass {
+	for class, n := range measured.EdgeOperationsByClass {
 		if n == 0 {
 			continue
 		}
@@ -238,7 +238,7 @@ func (t *Trial) SetEdgeOperations(rec *load.Recording) {
 			}
 		}
 	}
-	t.EdgeOperations = edges
+	return edges
 }
 
 func operationMeanLatency(op operationType) Metric {

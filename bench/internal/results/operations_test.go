@@ -66,9 +66,9 @@ func (rejectsLargePuts) Open(context.Context, int) (load.Sender, error) {
 	}, nil
 }
 
-// The recording passes through JSON, as that of a remote load generator does.
+// The measurement passes through JSON, as that of a remote load generator does.
 func TestLatenciesBySize(t *testing.T) {
-	var rec load.Recording
+	var measured load.Measurement
 	synctest.Test(t, func(t *testing.T) {
 		cfg := load.Config{
 			Clients: 64, Rate: 2000, Keys: 10, ValueSize: 8, ReadRatio: 0.5, Duration: 2 * time.Second, Seed: 1,
@@ -78,14 +78,17 @@ func TestLatenciesBySize(t *testing.T) {
 		require.NoError(t, err)
 		encoded, err := json.Marshal(local)
 		require.NoError(t, err)
-		require.NoError(t, json.Unmarshal(encoded, &rec))
+		require.NoError(t, json.Unmarshal(encoded, &measured))
 	})
-	trial := Trial{Outcome: OutcomeOK, WindowS: 2, Operations: rec.Operations, Errors: rec.Errors}
-	trial.SetLatencies(&rec)
+	trial := Trial{
+		Outcome:    OutcomeOK,
+		LoadResult: LoadResult{WindowS: 2, Operations: measured.Operations, Errors: measured.Errors},
+	}
+	trial.LoadResult = NewLoadResult(&measured)
 
 	assert.InEpsilon(t, 1e6, responseTime(t, &trial, "p99-latency-ns"), 0.01)
 	assert.InEpsilon(t, 1e6, responseTime(t, &trial, "small-max-latency-ns"), 0.01)
 	assert.InEpsilon(t, 200e6, responseTime(t, &trial, "large-get-p50-latency-ns"), 0.01)
 	assert.EqualValues(t, 3980, trial.Response["small"].Count)
-	assert.Equal(t, rec.Errors, trial.Response["large-put"].Failed)
+	assert.Equal(t, measured.Errors, trial.Response["large-put"].Failed)
 }

@@ -5,6 +5,17 @@ import (
 	"fmt"
 )
 
+// ProfileResult lists the profiles that a trial has taken.
+type ProfileResult struct {
+	// Profiles lists the names of the pprof files and execution traces, relative to the run directory.
+	Profiles []string `json:"profiles,omitempty"`
+	// LeaderProfile summarizes the leader's CPU profile. It is set only in [Run.ProfiledTrials],
+	// and only if [Run.ProfileKind] is ProfileCPU.
+	LeaderProfile *CPUProfile `json:"leader_profile,omitempty"`
+	// NoLeaderProfile says why such a trial has no LeaderProfile.
+	NoLeaderProfile string `json:"no_leader_profile,omitempty"`
+}
+
 // MinProfileSamples is the number of CPU samples that a readable flame graph needs. Go takes 100
 // samples per second of CPU time.
 const MinProfileSamples = 300

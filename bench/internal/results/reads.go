@@ -23,14 +23,14 @@ type Reads struct {
 	ScannedKeys uint64 `json:"scanned_keys,omitempty"`
 }
 
-// NewReads returns the counts of a recording.
-func NewReads(rec *load.Recording) Reads {
+// newReads returns the counts of a load.
+func newReads(measured *load.Measurement) Reads {
 	return Reads{
-		Gets:        rec.Gets,
-		Found:       rec.Gets - rec.NotFound,
-		Scans:       uint64(rec.Response(load.RangeScan).TotalCount()),
-		EmptyScans:  rec.EmptyScans,
-		ScannedKeys: rec.ScannedKeys,
+		Gets:        measured.Gets,
+		Found:       measured.Gets - measured.NotFound,
+		Scans:       uint64(measured.Response(load.RangeScan).TotalCount()),
+		EmptyScans:  measured.EmptyScans,
+		ScannedKeys: measured.ScannedKeys,
 	}
 }
 

@@ -68,7 +68,10 @@ func TestResourceMetrics(t *testing.T) {
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			trial := &Trial{Operations: 100, Counters: tt.counters, Processes: tt.processes}
+			trial := &Trial{
+				LoadResult: LoadResult{Operations: 100},
+				NodeResult: NodeResult{Counters: tt.counters, Processes: tt.processes},
+			}
 			got := map[string]float64{}
 			for _, key := range []string{"wire-B/op", "fsyncs/op", "B/op", "allocs/op", MetricPeakMemory} {
 				if value, known := MetricByKey(key).Value(trial); known {

@@ -54,7 +54,12 @@ func TestDependsOnMachine(t *testing.T) {
 		"leader CPU":     {settings: "cores=2", metric: MetricLeaderCPU, busy: 0.01, inFlight: 64, want: true},
 		"catch-up":       {settings: "cores=2", metric: MetricCatchUp, busy: 0.01, inFlight: 64, want: true},
 	} {
-		trial := &Trial{OpsPerS: 1000 * tt.inFlight, Response: map[string]Latency{AllOperations: {P50Ns: 1e6}}}
+		trial := &Trial{
+			LoadResult: LoadResult{
+				OpsPerS:  1000 * tt.inFlight,
+				Response: map[string]Latency{AllOperations: {P50Ns: 1e6}},
+			},
+		}
 		if tt.busy > 0 {
 			trial.Utilization = Utilizations{{Resource: Resource{Kind: ResourceNodeCPU, Node: 1}, Busy: tt.busy}}
 		}
@@ -66,7 +71,7 @@ func TestOnlyRatesThatTheCPULimitsAreOptimistic(t *testing.T) {
 	saturated := Utilizations{{Resource: Resource{Kind: ResourceNodeCPU}, Busy: 0.9}}
 	closed := &Variant{}
 	open := &Variant{Config: map[string]string{"rate": "100"}}
-	trial := &Trial{Utilization: saturated}
+	trial := &Trial{NodeResult: NodeResult{Utilization: saturated}}
 	assert.True(t, closed.IsOptimistic(trial, MetricByKey("get-ops/s")))
 	assert.False(t, closed.IsOptimistic(trial, MetricByKey(MetricP99)))
 	assert.False(t, closed.IsOptimistic(trial, MetricByKey(MetricJoinBytes)))
@@ -80,7 +85,11 @@ func TestOnlyRatesThatTheCPULimitsAreOptimistic(t *testing.T) {
 
 func TestARateThatTakesManyCoresIsOptimistic(t *testing.T) {
 	isOptimistic := func(settings string, busy float64) bool {
-		trial := &Trial{Utilization: Utilizations{{Resource: Resource{Kind: ResourceNodeCPU, Node: 1}, Busy: busy}}}
+		trial := &Trial{
+			NodeResult: NodeResult{
+				Utilization: Utilizations{{Resource: Resource{Kind: ResourceNodeCPU, Node: 1}, Busy: busy}},
+			},
+		}
 		return simulatedWith(settings).IsOptimistic(trial, MetricByKey(MetricThroughput))
 	}
 	assert.True(t, isOptimistic("cores=64", 0.67))

@@ -75,7 +75,7 @@ func (b *Breakdown) Requests() uint64 {
 
 // SetClientTimes adds the clients' side to the breakdowns. s may be nil. A read-modify-write is timed
 // only as a whole, so the other requests have to represent its get and its put.
-func (s *Stages) SetClientTimes(rec *load.Recording) {
+func (s *Stages) SetClientTimes(measured *load.Measurement) {
 	if s == nil {
 		return
 	}
@@ -84,8 +84,8 @@ func (s *Stages) SetClientTimes(rec *load.Recording) {
 	}
 	set := func(b *Breakdown, classes ...load.Class) {
 		if b != nil {
-			b.Response = summarize(rec.Response(classes...))
-			b.Service = summarize(rec.Service(classes...))
+			b.Response = summarize(measured.Response(classes...))
+			b.Service = summarize(measured.Service(classes...))
 		}
 	}
 	set(s.Writes, load.SmallPut, load.LargePut, load.Insert)

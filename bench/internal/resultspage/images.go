@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/report/phrase"
@@ -68,7 +69,7 @@ func barPanel(group *variantGroup, title string, metric *results.Metric) *chart.
 
 // storageNote says that writes don't wait for the disk, if that is true of all variants.
 func storageNote(r *report.Report) string {
-	if slices.Equal(r.ValuesOf("storage"), []string{"memory"}) {
+	if slices.Equal(r.ValuesOf(param.Storage.Name), []string{"memory"}) {
 		return "Storage is in memory (no fsync)."
 	}
 	return ""

@@ -1,5 +1,3 @@
-// Package study defines what a kind of run is. Each kind is a package below this one, and package
-// all finds the one that the design of a run names.
 package study
 
 import (

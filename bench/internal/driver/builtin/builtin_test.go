@@ -118,7 +118,7 @@ func TestLoadOnACluster(t *testing.T) {
 		cfg := loadConfig()
 		err = load.WriteKeys(t.Context(), cfg, targetClient, load.Put)
 		require.NoError(t, err)
-		var r *load.Recording
+		var r *load.Measurement
 		// A busy machine may complete no operation within the short window.
 		for _, cfg.Duration = range []time.Duration{200 * time.Millisecond, 5 * time.Second} {
 			if r, err = load.Run(t.Context(), cfg, targetClient, nil); err != nil {
@@ -138,7 +138,7 @@ func TestLoadOnACluster(t *testing.T) {
 
 // verifyReadBack checks the revision of every key. With stale reads, it waits for the revision to
 // appear.
-func verifyReadBack(t *testing.T, targetClient driver.Client, r *load.Recording, stale bool) {
+func verifyReadBack(t *testing.T, targetClient driver.Client, r *load.Measurement, stale bool) {
 	t.Helper()
 	s, err := targetClient.Open(t.Context(), 0)
 	require.NoError(t, err)

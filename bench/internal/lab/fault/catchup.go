@@ -202,10 +202,10 @@ func (inj *Injector) AwaitCatchUps(ctx context.Context) bool {
 	return len(inj.catchUps) > 0
 }
 
-// recordCatchUps adds the longest catch-up, the slowest join and an event for each catch-up to a trial.
+// addCatchUps adds the longest catch-up, the slowest join and an event for each catch-up to r.
 // The time is a lower bound if a node never caught up, or did so only after the window, because
 // catching up is easier without load.
-func (inj *Injector) recordCatchUps(t *results.Trial) {
+func (inj *Injector) addCatchUps(r *results.EventResult, wasInterrupted bool) (doubts results.Doubts) {
 	var timeCensored, joinCensored bool
 	for _, c := range inj.catchUps {
 		result := inj.followers.CatchUp(c.period)
@@ -213,39 +213,40 @@ func (inj *Injector) recordCatchUps(t *results.Trial) {
 		if !result.Done {
 			format = "node %d still had not caught up"
 		}
-		t.Events = append(t.Events, results.Event{
+		r.Events = append(r.Events, results.Event{
 			OffsetS:     c.start.Add(result.Time).Sub(inj.windowStart).Seconds(),
 			Description: fmt.Sprintf(format, c.node.ID),
 			Node:        c.node.ID,
 		})
 
 		seconds := result.Time.Seconds()
-		if seconds >= t.CatchUpS {
-			t.CatchUpS = seconds
-			t.CatchUpUsage = c.used
+		if seconds >= r.CatchUpS {
+			r.CatchUpS = seconds
+			r.CatchUpUsage = c.used
 		}
 		timeCensored = timeCensored || !result.UnderLoad
 		if c.lacksAllKeys && result.Keys > 0 {
 			// The load has written all keys, and the size of a value depends only on its key.
 			join := &results.Join{Keys: result.Keys, ValueBytes: result.Keys * uint64(inj.valueSize), Seconds: seconds}
-			if t.Join == nil || join.KeysPerS() < t.Join.KeysPerS() {
-				t.Join = join
+			if r.Join == nil || join.KeysPerS() < r.Join.KeysPerS() {
+				r.Join = join
 			}
 			joinCensored = joinCensored || !result.UnderLoad
 		}
 	}
-	slices.SortStableFunc(t.Events, func(a, b results.Event) int { return cmp.Compare(a.OffsetS, b.OffsetS) })
+	slices.SortStableFunc(r.Events, func(a, b results.Event) int { return cmp.Compare(a.OffsetS, b.OffsetS) })
 
-	t.CatchUpTraffic = totalTraffic(inj.catchUps)
+	r.CatchUpTraffic = totalTraffic(inj.catchUps)
 	if timeCensored {
-		t.CensoredMetrics = append(t.CensoredMetrics, results.MetricCatchUp)
+		doubts.CensoredMetrics = append(doubts.CensoredMetrics, results.MetricCatchUp)
 	}
-	if timeCensored && !t.Stopped {
-		t.Warnings.Add(warning.NotCaughtUp.New())
+	if timeCensored && !wasInterrupted {
+		doubts.Warnings.Add(warning.NotCaughtUp.New())
 	}
 	if joinCensored {
-		t.CensoredMetrics = append(t.CensoredMetrics, results.MetricJoinBytes, results.MetricJoinKeys)
+		doubts.CensoredMetrics = append(doubts.CensoredMetrics, results.MetricJoinBytes, results.MetricJoinKeys)
 	}
+	return doubts
 }
 
 // sentTraffic is what one leader has sent to a node so far.

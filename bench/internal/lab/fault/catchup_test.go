@@ -86,7 +86,7 @@ func simulateCatchUps(t *testing.T, leader driver.Observation, areEmpty bool, ti
 func TestCatchUpIsRecorded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		measure := func(leader driver.Observation, areEmpty bool, times ...time.Duration) (trial results.Trial) {
-			simulateCatchUps(t, leader, areEmpty, times...).Record(&trial)
+			record(&trial, simulateCatchUps(t, leader, areEmpty, times...))
 			return trial
 		}
 		full := driver.Observation{Applied: 10, Keys: 1000}

@@ -9,54 +9,57 @@ import (
 	"raftlab/bench/internal/results/warning"
 )
 
-// MeasureDowntime records the longest outage since the first planned event, for each operation type
+// MeasureDowntime returns the longest outage since the first planned event, for each operation type
 // of a mixed load and for the trial. A variant without events gets the longest one of its whole
 // window, for comparison.
 //
 // Downtime that outlasts the window ends with the first response after it. If there was no such
-// response, the recorded downtime is a lower bound.
-func MeasureDowntime(t *results.Trial, rec *load.Recording, operationTypes []string) {
-	if rec.Config.MaxCompletions == 0 || rec.Operations == 0 {
-		return
+// response, the downtime is a lower bound.
+func MeasureDowntime(
+	measured *load.Measurement, events []results.Event, operationTypes []string,
+) (r results.DowntimeResult, doubts results.Doubts) {
+	if measured.Config.MaxCompletions == 0 || measured.Operations == 0 {
+		return r, doubts
 	}
-	if len(rec.Completions) == 0 {
-		t.Warnings.Add(warning.DowntimeUnknown.New())
-		return
+	if len(measured.Completions) == 0 {
+		doubts.Warnings.Add(warning.DowntimeUnknown.New())
+		return r, doubts
 	}
 
 	var firstEvent time.Duration
-	if i := slices.IndexFunc(t.Events, func(e results.Event) bool { return e.Action != "" }); i >= 0 {
-		firstEvent = time.Duration(t.Events[i].OffsetS * float64(time.Second))
+	if i := slices.IndexFunc(events, func(e results.Event) bool { return e.Action != "" }); i >= 0 {
+		firstEvent = time.Duration(events[i].OffsetS * float64(time.Second))
 	}
-	windowEnd := time.Duration(t.WindowS * float64(time.Second))
+	windowEnd := measured.Window()
 
-	total := findOutage(rec.Completions, results.AllOperations, firstEvent, windowEnd)
+	total := findOutage(measured.Completions, results.AllOperations, firstEvent, windowEnd)
 	longest := total
 	isCensored := total.isOngoing
 	for _, op := range operationTypes {
-		o := findOutage(rec.Completions, op, firstEvent, windowEnd)
+		o := findOutage(measured.Completions, op, firstEvent, windowEnd)
 		// While all clients wait for other types, this one is not sent, so nothing shows it to be up.
 		o.length = max(o.length, total.length)
-		if t.DowntimeByOperation == nil {
-			t.DowntimeByOperation = map[string]int64{}
+		if r.DowntimeByOperation == nil {
+			r.DowntimeByOperation = map[string]int64{}
 		}
-		t.DowntimeByOperation[op] = int64(o.length)
+		r.DowntimeByOperation[op] = int64(o.length)
 		if o.isOngoing || total.isOngoing {
 			isCensored = true
-			t.CensoredMetrics = append(t.CensoredMetrics, results.DowntimeMetric(op))
+			doubts.CensoredMetrics = append(doubts.CensoredMetrics, results.DowntimeMetric(op))
 		}
 		if o.length > longest.length {
 			longest = o
 		}
 	}
 	if isCensored {
-		t.CensoredMetrics = append(t.CensoredMetrics, results.MetricDowntime)
+		doubts.CensoredMetrics = append(doubts.CensoredMetrics, results.MetricDowntime)
 	}
-	if isCensored && !rec.Interrupted { // an interrupted load does not wait for a recovery
-		t.Warnings.Add(warning.NotRecovered.New("timeout", rec.Config.RecoveryTimeout))
+	if isCensored && !measured.Interrupted { // an interrupted load does not wait for a recovery
+		doubts.Warnings.Add(warning.NotRecovered.New("timeout", measured.Config.RecoveryTimeout))
 	}
-	t.DowntimeNs = int64(longest.length)
-	t.DowntimeStartS = longest.start.Seconds()
+	r.DowntimeNs = int64(longest.length)
+	r.DowntimeStartS = longest.start.Seconds()
+	return r, doubts
 }
 
 // outage is a time in which operations were waiting or failing, and none was acknowledged.

@@ -35,12 +35,20 @@ func completion(class load.Class, sent, end time.Duration) load.Completion {
 	return load.Completion{End: end, ServiceUs: uint32((end - sent).Microseconds()), Class: class}
 }
 
-func newRecording(completions []load.Completion) *load.Recording {
+func newMeasurement(completions []load.Completion) *load.Measurement {
 	slices.SortStableFunc(completions, func(a, b load.Completion) int { return cmp.Compare(a.End, b.End) })
-	return &load.Recording{
+	return &load.Measurement{
 		Config:     load.Config{MaxCompletions: 1 << 20, RecoveryTimeout: 30 * time.Second},
 		Operations: uint64(len(completions)), Completions: completions,
 	}
+}
+
+// measureDowntime gives a trial the downtime of a load that has run for its window.
+func measureDowntime(trial *results.Trial, measured *load.Measurement, operationTypes []string) {
+	measured.End = measured.Start.Add(time.Duration(trial.WindowS * float64(time.Second)))
+	var doubts results.Doubts
+	trial.DowntimeResult, doubts = MeasureDowntime(measured, trial.Events, operationTypes)
+	trial.AddDoubts(doubts)
 }
 
 const ms = time.Millisecond
@@ -90,9 +98,12 @@ func TestMeasureDowntime(t *testing.T) {
 			downtime: 600 * ms,
 		},
 	} {
-		trial := results.Trial{WindowS: 5, Events: c.events}
-		rec := newRecording(openLoopCompletions(5*time.Second+ms, c.stalls...))
-		MeasureDowntime(&trial, rec, nil)
+		trial := results.Trial{
+			LoadResult:  results.LoadResult{WindowS: 5},
+			EventResult: results.EventResult{Events: c.events},
+		}
+		measured := newMeasurement(openLoopCompletions(5*time.Second+ms, c.stalls...))
+		measureDowntime(&trial, measured, nil)
 		assert.Empty(t, trial.CensoredMetrics, name)
 		assert.InDelta(t, c.downtime, trial.DowntimeNs, float64(ms), name)
 		if c.downtime > ms {
@@ -123,8 +134,8 @@ func TestIdleTimeIsNotDowntime(t *testing.T) {
 		"failures in a row":    {completions: []load.Completion{failed(500, 505), failed(795, 800)}, want: 301 * ms},
 		"a failure and a wait": {completions: []load.Completion{failed(500, 600), put(700, 900)}, want: 300 * ms},
 	} {
-		trial := results.Trial{WindowS: 2}
-		MeasureDowntime(&trial, newRecording(append(c.completions, put(100, 101), put(2000, 2001))), nil)
+		trial := results.Trial{LoadResult: results.LoadResult{WindowS: 2}}
+		measureDowntime(&trial, newMeasurement(append(c.completions, put(100, 101), put(2000, 2001))), nil)
 		assert.Equal(t, c.want, time.Duration(trial.DowntimeNs), name)
 		assert.InDelta(t, 0.5, trial.DowntimeStartS, 1e-9, name)
 	}
@@ -140,8 +151,11 @@ func TestDowntimeIsCensored(t *testing.T) {
 		{{Action: eventscript.ActionKill, OffsetS: 1}},
 		{{Action: eventscript.ActionKill, OffsetS: 1}, {Action: eventscript.ActionPause, OffsetS: 1.5}},
 	} {
-		trial := results.Trial{WindowS: 2, Events: events}
-		MeasureDowntime(&trial, newRecording(completions), nil)
+		trial := results.Trial{
+			LoadResult:  results.LoadResult{WindowS: 2},
+			EventResult: results.EventResult{Events: events},
+		}
+		measureDowntime(&trial, newMeasurement(completions), nil)
 		assert.True(t, trial.Censored(results.MetricDowntime))
 		assert.InDelta(t, 30800*ms, trial.DowntimeNs, float64(ms), "%d events", len(events))
 	}
@@ -203,8 +217,13 @@ func TestDowntimeOfEachOperationType(t *testing.T) {
 		},
 		"puts are rare": {completions: [][]load.Completion{gets(0, end), series(load.SmallPut, 0, end, time.Second, false)}},
 	} {
-		trial := results.Trial{WindowS: 5, Events: []results.Event{{OffsetS: 1, Action: eventscript.ActionKill}}}
-		MeasureDowntime(&trial, newRecording(slices.Concat(c.completions...)), []string{"put", "get"})
+		trial := results.Trial{
+			LoadResult: results.LoadResult{WindowS: 5},
+			EventResult: results.EventResult{
+				Events: []results.Event{{OffsetS: 1, Action: eventscript.ActionKill}},
+			},
+		}
+		measureDowntime(&trial, newMeasurement(slices.Concat(c.completions...)), []string{"put", "get"})
 		assert.InDelta(t, c.put, trial.DowntimeByOperation["put"], float64(3*ms), name)
 		assert.InDelta(t, c.get, trial.DowntimeByOperation["get"], float64(3*ms), name)
 		assert.InDelta(t, max(c.put, c.get), trial.DowntimeNs, float64(3*ms), name)
@@ -217,23 +236,26 @@ func TestOverrunIsTheMaximum(t *testing.T) {
 	var tr results.Trial
 	tr.Response = map[string]results.Latency{"put": {MaxNs: 5}, "get": {MaxNs: 7}, "all": {MaxNs: 7}}
 	tr.Service = map[string]results.Latency{}
-	var rec load.Recording
-	rec.MaxOverrun[load.SmallPut] = 900
-	tr.IncludeOverrun(&rec)
+	var measured load.Measurement
+	measured.MaxOverrun[load.SmallPut] = 900
+	tr.IncludeOverrun(&measured)
 	assert.Equal(t, map[string]results.Latency{"put": {MaxNs: 900}, "get": {MaxNs: 7}, "all": {MaxNs: 900}}, tr.Response)
 }
 
 func TestInterruptIsNotBlamedOnTheCluster(t *testing.T) {
-	rec := newRecording(append(openLoopCompletions(time.Second), load.Completion{End: time.Second, Failed: true}))
-	rec.Interrupted = true
-	trial := &results.Trial{WindowS: 1, Stopped: true, Outcome: results.OutcomeOK}
+	measured := newMeasurement(append(openLoopCompletions(time.Second), load.Completion{End: time.Second, Failed: true}))
+	measured.Interrupted = true
+	trial := &results.Trial{
+		Outcome:    results.OutcomeOK,
+		LoadResult: results.LoadResult{WindowS: 1, Stopped: true},
+	}
 	var injector *Injector
 	synctest.Test(t, func(t *testing.T) {
 		injector = simulateCatchUps(t, driver.Observation{Applied: 10}, false, 20*time.Second)
 	})
 	injector.missed = []string{"kill leader at 8s"}
-	injector.Record(trial)
-	MeasureDowntime(trial, rec, nil)
+	record(trial, injector)
+	measureDowntime(trial, measured, nil)
 	assert.ElementsMatch(t, []string{results.MetricCatchUp, results.MetricDowntime}, trial.CensoredMetrics)
 	assert.Empty(t, trial.Warnings)
 	assert.Equal(t, results.OutcomeOK, trial.Outcome)

@@ -137,24 +137,24 @@ func (inj *Injector) logNewLeader(id uint64) {
 // It must not be called before Wait has returned.
 func (inj *Injector) Failed() bool { return inj.err != nil || len(inj.missed) > 0 }
 
-// Record copies the events and the recovery times to the trial. It must not be called before Wait
-// has returned.
-//
-// It invalidates the trial if a step failed or was missed. A profiling or an interrupted trial may
-// miss steps, because its window can be shorter than the script.
-func (inj *Injector) Record(t *results.Trial) {
-	t.Events = slices.Clone(inj.events)
-	inj.recordCatchUps(t)
-	t.LeaderlessNs = int64(inj.electionTime.duration)
+// Result returns the events and what has followed from them. It must not be called before Wait has
+// returned. wasInterrupted says whether the user has ended the trial, and so left no time for a catch-up.
+func (inj *Injector) Result(wasInterrupted bool) (results.EventResult, results.Doubts) {
+	r := results.EventResult{Events: slices.Clone(inj.events), LeaderlessNs: int64(inj.electionTime.duration)}
+	doubts := inj.addCatchUps(&r, wasInterrupted)
 	if inj.electionTime.censored {
-		t.CensoredMetrics = append(t.CensoredMetrics, results.MetricLeaderless)
+		doubts.CensoredMetrics = append(doubts.CensoredMetrics, results.MetricLeaderless)
 	}
+	return r, doubts
+}
 
-	if inj.err != nil {
-		t.Downgrade(results.OutcomeInvalid, inj.err.Error())
-	} else if len(inj.missed) > 0 && t.Kind != results.TrialProfile && !t.Stopped {
-		t.Downgrade(results.OutcomeInvalid, "the window ended before events "+humanize.List(inj.missed))
+// Err returns an error if an event has failed or, unless mayMissEvents is set, if the window has ended before one.
+// The window of a profile trial or an interrupted one can be shorter than the script.
+func (inj *Injector) Err(mayMissEvents bool) error {
+	if inj.err == nil && len(inj.missed) > 0 && !mayMissEvents {
+		return errors.New("the window ended before events " + humanize.List(inj.missed))
 	}
+	return inj.err
 }
 
 // startStep is the first task of a step.

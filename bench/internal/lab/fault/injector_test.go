@@ -109,7 +109,7 @@ func TestElectionIsTimed(t *testing.T) {
 	inj := inject(t.Context(), t.Context(), time.Now(), c, &experiment.Settings{Events: script})
 	<-inj.done
 	var trial results.Trial
-	inj.Record(&trial)
+	record(&trial, inj)
 	require.Len(t, trial.Events, 2, "%+v", trial)
 	assert.Regexp(t, "^node . became the leader$", trial.Events[1].Description)
 	assert.NotEqual(t, trial.Events[0].Node, trial.Events[1].Node)
@@ -138,7 +138,7 @@ func TestElectionAfterTheWindow(t *testing.T) {
 		<-inj.done
 		endRecovery()
 		var trial results.Trial
-		inj.Record(&trial)
+		record(&trial, inj)
 		assert.Positive(t, trial.LeaderlessNs)
 		assert.Equal(t, !awaited, trial.Censored(results.MetricLeaderless))
 	}
@@ -171,7 +171,7 @@ func TestLateFaultKeepsItsDuration(t *testing.T) {
 	<-inj.done
 	require.NoError(t, inj.err)
 	var trial results.Trial
-	inj.Record(&trial)
+	record(&trial, inj)
 	require.Len(t, trial.Events, 3)
 	assert.Regexp(t, "^node . caught up$", trial.Events[2].Description, "a node that returns is timed")
 	assert.GreaterOrEqual(t, inj.events[1].OffsetS-inj.events[0].OffsetS, 0.1)
@@ -189,12 +189,12 @@ func TestEventsMissed(t *testing.T) {
 	assert.NoError(t, inj.err)
 	assert.Len(t, c.Nodes(), 3)
 	trial := results.Trial{Kind: results.TrialMeasured, Outcome: results.OutcomeOK}
-	inj.Record(&trial)
+	record(&trial, inj)
 	want := `the window ended before events "kill 1 at 0s" and "transfer-leadership at 1ms"`
 	require.NotEqual(t, results.OutcomeOK, trial.Outcome)
 	require.Equal(t, want, trial.Problem)
 	profile := results.Trial{Kind: results.TrialProfile, Outcome: results.OutcomeOK}
-	inj.Record(&profile)
+	record(&profile, inj)
 	assert.Equal(t, results.OutcomeOK, profile.Outcome, "profiling trial: %q", profile.Problem)
 }
 
@@ -227,5 +227,13 @@ func TestFaultsOnTopOfTheLinks(t *testing.T) {
 		require.NoError(t, inj.endFault(t.Context(), inj.steps[0]))
 		inj.pollers.Wait()
 		assertFaults(baseFaults)
+	}
+}
+
+// record gives a trial the result of an injector, as the lab does.
+func record(trial *results.Trial, inj *Injector) {
+	trial.EventResult, trial.Doubts = inj.Result(trial.Stopped)
+	if err := inj.Err(trial.Stopped); err != nil {
+		trial.Downgrade(results.OutcomeInvalid, err.Error())
 	}
 }

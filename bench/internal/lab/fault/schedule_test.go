@@ -59,7 +59,7 @@ func (s simulation) finish(t *testing.T) []results.Event {
 	t.Helper()
 	s.Wait()
 	var trial results.Trial
-	s.Record(&trial)
+	record(&trial, s.Injector)
 	require.Empty(t, trial.Problem)
 	return trial.Events
 }

@@ -85,14 +85,14 @@ func TestClientRunsTasks(t *testing.T) {
 	}
 	got, err := r.Run(t.Context(), task)
 	require.NoError(t, err)
-	rec := got.Recording
-	require.EqualValues(t, 200, rec.Operations+rec.Unfinished, "operations that were due")
-	require.EqualValues(t, rec.Operations, rec.Response(load.SmallPut).TotalCount())
+	measured := got.Load
+	require.EqualValues(t, 200, measured.Operations+measured.Unfinished, "operations that were due")
+	require.EqualValues(t, measured.Operations, measured.Response(load.SmallPut).TotalCount())
 	require.Equal(t, 1, began, "intervals that begin the window")
 	require.NotZero(t, seen, "no intervals were streamed")
-	accesses := rec.Histories[0].Accesses
+	accesses := measured.Histories[0].Accesses
 	got, err = r.Run(t.Context(), &Task{
-		Kind: ReadBack, Options: task.Options, Load: rec.Config, Keys: []int{0}, MinKeys: 1,
+		Kind: ReadBack, Options: task.Options, Load: measured.Config, Keys: []int{0}, MinKeys: 1,
 	})
 	require.NoError(t, err)
 	require.Greater(t, got.Readings[0].Call, accesses[len(accesses)-1].Return)
@@ -113,7 +113,7 @@ func TestClientAnnouncesAnExtendedWindow(t *testing.T) {
 	got, err := connect(t, serve(t, serveBuiltIn)).Run(t.Context(), task)
 	require.NoError(t, err)
 	assert.Greater(t, announced, task.Load.Duration)
-	assert.Equal(t, announced, got.Recording.Config.Duration)
+	assert.Equal(t, announced, got.Load.Config.Duration)
 }
 
 // A private key is sent to a load generator only over loopback.
@@ -280,8 +280,8 @@ func TestRemoteClientsThink(t *testing.T) {
 	task.Load.ThinkTime = time.Hour
 	got, err := connect(t, serve(t, serveBuiltIn)).Run(t.Context(), task)
 	require.NoError(t, err)
-	assert.Equal(t, time.Hour, got.Recording.Config.ThinkTime)
-	assert.Zero(t, got.Recording.Operations)
+	assert.Equal(t, time.Hour, got.Load.Config.ThinkTime)
+	assert.Zero(t, got.Load.Operations)
 }
 
 func TestClientEndsTheWindow(t *testing.T) {
@@ -296,5 +296,5 @@ func TestClientEndsTheWindow(t *testing.T) {
 	}
 	got, err := r.Run(t.Context(), task)
 	require.NoError(t, err)
-	assert.Less(t, got.Recording.Window(), time.Minute)
+	assert.Less(t, got.Load.Window(), time.Minute)
 }

@@ -164,8 +164,8 @@ func (s *server) run(ctx context.Context, task *Task) (*Result, error) {
 	// machine's clock.
 	task.Since = s.windowStart
 	result, err := task.Run(ctx, tgt)
-	if result.Recording != nil {
-		s.windowStart = result.Recording.Start
+	if result.Load != nil {
+		s.windowStart = result.Load.Start
 	}
 	return result, errors.Join(err, tgt.Close())
 }

@@ -77,8 +77,8 @@ type Task struct {
 
 // Result is the result of a task. Which fields are set depends on the task's Kind.
 type Result struct {
-	// Recording is the result of Measure.
-	Recording *load.Recording
+	// Load is the result of Measure.
+	Load *load.Measurement
 	// Readings is the result of ReadBack.
 	Readings []load.Reading
 	// Written is set if the task has RecordsKeys, even if the task failed. It is missing only if the
@@ -104,7 +104,7 @@ func (t *Task) Run(ctx context.Context, tgt load.Target) (*Result, error) {
 	var err error
 	switch t.Kind {
 	case Measure:
-		result.Recording, err = load.Run(ctx, t.Load, tgt, t.OnInterval)
+		result.Load, err = load.Run(ctx, t.Load, tgt, t.OnInterval)
 	case WarmUp:
 		err = load.WarmUp(ctx, t.Load, tgt, t.Operations, t.TimeLimit)
 	case Preload:

@@ -52,7 +52,9 @@ func TestLeaderChanges(t *testing.T) {
 			atEnd := leader()
 			time.Sleep(time.Second)
 
-			trial := results.Trial{LeaderChanges: m.LeaderChanges(atStart, atEnd)}
+			trial := results.Trial{
+				LagResult: results.LagResult{LeaderChanges: m.LeaderChanges(atStart, atEnd)},
+			}
 			assert.Equal(t, want, trial.DescribeLeaderChanges(), "a change at %v s", changeS)
 		})
 	}

@@ -71,7 +71,7 @@ func TestProfilesFollowTheLeader(t *testing.T) {
 			p.baseURLs[name] = server.URL
 		}
 
-		trial := &results.Trial{Stages: &test.stages}
+		trial := &results.Trial{NodeResult: results.NodeResult{Stages: &test.stages}}
 		p.Start(t.Context(), nil)
 		p.Finish(t.Context(), trial)
 		data, err := os.ReadFile(filepath.Join(dir.Path, "pprof/v01", test.dirOfNode2, results.CPUProfileFile))

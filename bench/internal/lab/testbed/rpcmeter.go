@@ -100,20 +100,17 @@ func (m *RPCMeter) End(ctx context.Context) {
 	m.first = nil
 }
 
-// Record adds the longest RPC of all periods to a trial, if there was any.
-func (m *RPCMeter) Record(t *results.Trial) {
+// Longest returns the duration of the longest RPC of all periods in nanoseconds, or 0 if there was none.
+func (m *RPCMeter) Longest() (ns int64, doubts results.Doubts) {
 	if m == nil {
-		return
+		return 0, doubts
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.longest == nil {
-		return
+	if m.longest != nil && (m.longest.GetUnfinished() || m.isIncomplete) {
+		doubts.CensoredMetrics = []string{results.MetricLongestRPC}
 	}
-	t.LongestRPCNs = int64(m.longest.GetDurationNanos())
-	if m.longest.GetUnfinished() || m.isIncomplete {
-		t.CensoredMetrics = append(t.CensoredMetrics, results.MetricLongestRPC)
-	}
+	return int64(m.longest.GetDurationNanos()), doubts
 }
 
 // status returns a node's status with its activity since a time on its clock, or nil if it does not respond.

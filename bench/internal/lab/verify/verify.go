@@ -23,10 +23,10 @@ const maxVisualizations = 3
 // KeysToRead returns the indexes of the keys to read back. The first minKeys of them have a history
 // and must be read. The other acknowledged keys follow in random order, so that a read-back that
 // runs out of time has checked a random sample.
-func KeysToRead(rec *load.Recording) (keys []int, minKeys int) {
-	histories := historiesByKey(rec)
+func KeysToRead(measured *load.Measurement) (keys []int, minKeys int) {
+	histories := historiesByKey(measured)
 	var others []int
-	for key, revision := range rec.AckedRevisions {
+	for key, revision := range measured.AckedRevisions {
 		switch {
 		case histories[key] != nil:
 			keys = append(keys, key)
@@ -34,23 +34,23 @@ func KeysToRead(rec *load.Recording) (keys []int, minKeys int) {
 			others = append(others, key)
 		}
 	}
-	random := rand.New(rand.NewPCG(rec.Config.Seed, 0)) //nolint:gosec // the sample must be reproducible
+	random := rand.New(rand.NewPCG(measured.Config.Seed, 0)) //nolint:gosec // the sample must be reproducible
 	random.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
 	return append(keys, others...), len(keys)
 }
 
 // Readings counts the keys that were read back at a lower revision than was acknowledged. Each
 // is a violation. It also appends the reads to the histories of their keys.
-func Readings(t *results.Trial, rec *load.Recording, readings []load.Reading) {
-	histories := historiesByKey(rec)
+func Readings(t *results.Trial, measured *load.Measurement, readings []load.Reading) {
+	histories := historiesByKey(measured)
 	var lost []string
 	for _, reading := range readings {
-		acked := rec.AckedRevisions[reading.Key]
+		acked := measured.AckedRevisions[reading.Key]
 		if acked > 0 {
 			t.VerifiedKeys++
 		}
 		if reading.Revision < acked {
-			key := rec.Config.AppendKey(nil, reading.Key)
+			key := measured.Config.AppendKey(nil, reading.Key)
 			lost = append(lost, fmt.Sprintf("key %s %s", key, describeLostWrite(reading, acked)))
 		}
 		if h := histories[reading.Key]; h != nil {
@@ -76,10 +76,10 @@ func describeLostWrite(reading load.Reading, ackedRevision uint64) string {
 	}
 }
 
-func historiesByKey(rec *load.Recording) map[int]*load.History {
+func historiesByKey(measured *load.Measurement) map[int]*load.History {
 	histories := map[int]*load.History{}
-	for i := range rec.Histories {
-		histories[rec.Histories[i].Key] = &rec.Histories[i]
+	for i := range measured.Histories {
+		histories[measured.Histories[i].Key] = &measured.Histories[i]
 	}
 	return histories
 }
@@ -87,8 +87,8 @@ func historiesByKey(rec *load.Recording) map[int]*load.History {
 // Histories records in the trial whether its histories are linearizable, and saves those that
 // are not in the run directory. These are violations. A file
 // that cannot be saved does not change the verdict; see [rundir.Dir.Err].
-func Histories(t *results.Trial, dir *rundir.Dir, rec *load.Recording, timeout time.Duration) {
-	result := history.Check(rec.Histories, timeout)
+func Histories(t *results.Trial, dir *rundir.Dir, measured *load.Measurement, timeout time.Duration) {
+	result := history.Check(measured.Histories, timeout)
 	check := &results.HistoryCheck{
 		Keys:            result.Keys,
 		Operations:      result.Operations,
@@ -103,7 +103,7 @@ func Histories(t *results.Trial, dir *rundir.Dir, rec *load.Recording, timeout t
 	}
 
 	for i, index := range result.Violations {
-		h := rec.Histories[index]
+		h := measured.Histories[index]
 		name := fmt.Sprintf("histories/%s-key%d", t.FilePrefix(), h.Key)
 		save := func(file string, write func(io.Writer) error) {
 			if dir.CreateFile(file, write) == nil {
@@ -115,7 +115,7 @@ func Histories(t *results.Trial, dir *rundir.Dir, rec *load.Recording, timeout t
 			save(name+".html", func(w io.Writer) error { return history.Visualize(w, h) })
 		}
 		violation := fmt.Sprintf("key %s: its %d operations are not linearizable (%s.json)",
-			rec.Config.AppendKey(nil, h.Key), len(h.Accesses), name)
+			measured.Config.AppendKey(nil, h.Key), len(h.Accesses), name)
 		t.Violations = append(t.Violations, violation)
 		t.Downgrade(results.OutcomeInvalid, violation)
 	}

@@ -42,10 +42,10 @@ func (s *revisionSession) Do(_ context.Context, op *load.Op) load.Result {
 	return load.Result{ModRevision: revision, Found: ok, Value: []byte("v")}
 }
 
-// newAckedRecording returns a recording and a target with the same keys. Key i was acknowledged at
+// newAckedMeasurement returns a measurement and a target with the same keys. Key i was acknowledged at
 // revision i+1; key 0 was never written.
-func newAckedRecording(keys int) (*load.Recording, *revisionTarget) {
-	r := &load.Recording{Config: load.Config{Clients: 2}, Start: time.Now()}
+func newAckedMeasurement(keys int) (*load.Measurement, *revisionTarget) {
+	r := &load.Measurement{Config: load.Config{Clients: 2}, Start: time.Now()}
 	k := &revisionTarget{revisions: map[string]uint64{}}
 	for i := range keys {
 		r.AckedRevisions = append(r.AckedRevisions, 0)
@@ -57,21 +57,21 @@ func newAckedRecording(keys int) (*load.Recording, *revisionTarget) {
 	return r, k
 }
 
-// readBack reads a recording's keys back and checks their revisions.
-func readBack(t *testing.T, rec *load.Recording, from load.Target, limit time.Duration) *results.Trial {
+// readBack reads a measurement's keys back and checks their revisions.
+func readBack(t *testing.T, measured *load.Measurement, from load.Target, limit time.Duration) *results.Trial {
 	t.Helper()
-	keys, minKeys := KeysToRead(rec)
-	read, err := load.ReadBack(t.Context(), rec.Config, from, keys, minKeys, limit, rec.Start)
+	keys, minKeys := KeysToRead(measured)
+	read, err := load.ReadBack(t.Context(), measured.Config, from, keys, minKeys, limit, measured.Start)
 	require.NoError(t, err)
 	trial := &results.Trial{}
-	Readings(trial, rec, read)
+	Readings(trial, measured, read)
 	return trial
 }
 
 // Every acknowledged key is read once. An older revision is reported as a violation, a newer one is
 // not.
 func TestReadBack(t *testing.T) {
-	r, k := newAckedRecording(1000)
+	r, k := newAckedMeasurement(1000)
 	k.revisions["0000000000000100"]-- // a write was lost
 	delete(k.revisions, "0000000000000200")
 	k.revisions["0000000000000300"]++ // another client wrote later
@@ -91,7 +91,7 @@ func TestReadBack(t *testing.T) {
 // Even without any time for the read-back, all keys with a history are read. Only keys that were
 // actually read count as verified.
 func TestReadBackWithoutTime(t *testing.T) {
-	r, k := newAckedRecording(1000)
+	r, k := newAckedMeasurement(1000)
 	k.delay = time.Millisecond
 	for key := 0; key < 1000; key += 100 {
 		r.Histories = append(r.Histories, load.History{Key: key})
@@ -119,14 +119,14 @@ func (f unreachableTarget) Open(context.Context, int) (load.Sender, error) {
 }
 
 func TestReadBackFails(t *testing.T) {
-	r, k := newAckedRecording(10)
+	r, k := newAckedMeasurement(10)
 	_, err := load.ReadBack(t.Context(), r.Config, unreachableTarget{k}, []int{1}, 0, time.Minute, r.Start)
 	assert.Error(t, err, "ReadBack must fail if no client can connect")
 }
 
 // At least one key is read back, even if the time limit has already passed.
 func TestReadBackReadsSomething(t *testing.T) {
-	r, k := newAckedRecording(1000)
+	r, k := newAckedMeasurement(1000)
 	trial := readBack(t, r, k, -time.Second)
 	assert.NotZero(t, trial.VerifiedKeys, "no key was read")
 }
@@ -141,9 +141,9 @@ func TestCheckHistories(t *testing.T) {
 	fine := load.History{Key: 8, TruncatedAt: load.Never, Accesses: []load.Access{
 		lost.Accesses[0], {Kind: load.Get, Call: 3, Return: 4, Revision: 5, Found: true, ValueHash: 1},
 	}}
-	rec := &load.Recording{Histories: []load.History{fine, lost}}
+	measured := &load.Measurement{Histories: []load.History{fine, lost}}
 	trial := results.Trial{Variant: "v03", Repetition: 2, Kind: results.TrialMeasured, Outcome: results.OutcomeOK}
-	Histories(&trial, dir, rec, time.Minute)
+	Histories(&trial, dir, measured, time.Minute)
 	files := []string{"histories/v03-r2-key7.json", "histories/v03-r2-key7.html"}
 	assert.NotEqual(t, results.OutcomeOK, trial.Outcome)
 	assert.Len(t, trial.Violations, 1)
@@ -156,7 +156,7 @@ func TestCheckHistories(t *testing.T) {
 	}
 	// If the check times out, the trial gets a warning but no violation.
 	trial = results.Trial{Outcome: results.OutcomeOK}
-	Histories(&trial, dir, rec, 0)
+	Histories(&trial, dir, measured, 0)
 	assert.Equal(t, results.OutcomeOK, trial.Outcome)
 	assert.Equal(t, 2, trial.Histories.Inconclusive)
 	assert.Regexp(t, "^2 of 2 histories could not be checked", trial.Warnings.String())
@@ -165,7 +165,7 @@ func TestCheckHistories(t *testing.T) {
 	require.NoError(t, os.RemoveAll(dir.Path))
 	require.NoError(t, os.WriteFile(dir.Path, nil, 0o600))
 	trial = results.Trial{Outcome: results.OutcomeOK}
-	Histories(&trial, dir, rec, time.Minute)
+	Histories(&trial, dir, measured, time.Minute)
 	assert.Len(t, trial.Violations, 1)
 	assert.Empty(t, trial.Histories.Files)
 	assert.Error(t, dir.Err())

@@ -101,7 +101,10 @@ func TestWideIntervalsAreInconclusive(t *testing.T) {
 
 // A cluster that has stalled can't be read back, so the check must not claim all keys.
 func TestReadBackNamesStalledClusters(t *testing.T) {
-	r := &report.Report{Run: &results.Run{Trials: []results.Trial{{AckedKeys: 5, VerifiedKeys: 5}}}}
+	r := &report.Report{Run: &results.Run{Trials: []results.Trial{{
+		LoadResult:  results.LoadResult{AckedKeys: 5},
+		CheckResult: results.CheckResult{VerifiedKeys: 5},
+	}}}}
 	assert.Equal(t, "Read-back: all 5 keys checked, 0 lost.", page.ReadBackCheck(r.Run.Trials))
 
 	r.Run.Trials = append(r.Run.Trials, results.Trial{Limit: &results.Limit{Kind: results.LimitStalls}})

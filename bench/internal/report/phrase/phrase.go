@@ -1,8 +1,8 @@
-// Package phrase puts values into words: metrics, ratios, settings and comparisons.
+// Package phrase puts values into words: metrics, ratios, stages and comparisons.
 //
-// Reports and studies build their sentences and tables from these functions, so that the same thing
-// reads the same everywhere. Settings are written as name=value, and changes as benchstat writes
-// them: -86%, 2.3x, [-88%, -85%]. All results are plain text, which a renderer still has to escape.
+// Reports build their sentences and tables from these functions, so that the same thing reads the same
+// everywhere. Changes are written as benchstat writes them: -86%, 2.3x, [-88%, -85%]. Package param words
+// settings. All results are plain text, which a renderer still has to escape.
 package phrase
 
 import (

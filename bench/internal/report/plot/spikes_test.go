@@ -44,7 +44,7 @@ func TestLatencyChartShowsTheNodesOfTheWorstTrial(t *testing.T) {
 
 // In the second interval, 2% of the operations fail.
 func TestTimeSeriesOmitsPercentilesThatFallOnFailures(t *testing.T) {
-	trial := &results.Trial{Operations: 3000, WindowS: 3}
+	trial := &results.Trial{LoadResult: results.LoadResult{Operations: 3000, WindowS: 3}}
 	for i, failed := range []uint64{0, 20, 0} {
 		trial.Series = append(trial.Series, results.Point{
 			OffsetS: float64(i), Operations: 1000, Errors: failed, P50Ns: 1e6, P99Ns: 2e6, MaxNs: 3e6,

@@ -22,7 +22,7 @@ var otherKinds = map[string]struct{ name, viewer string }{
 // each node has a command. The paths tell them apart.
 func OtherCommands(r *report.Report, variant string) []doc.Command {
 	kind := r.Run.ProfileKind()
-	recording, ok := otherKinds[kind]
+	other, ok := otherKinds[kind]
 	if !ok {
 		return nil
 	}
@@ -42,8 +42,8 @@ func OtherCommands(r *report.Report, variant string) []doc.Command {
 		for _, dir := range dirs {
 			if location := profilePath(r.Dir, dir, file); location != "" {
 				commands = append(commands, doc.Command{
-					Purpose: recording.name,
-					Line:    recording.viewer + " " + printable.ShellQuote(location),
+					Purpose: other.name,
+					Line:    other.viewer + " " + printable.ShellQuote(location),
 				})
 			}
 		}

@@ -116,7 +116,11 @@ func TestBenchfmtStartsWithBaseline(t *testing.T) {
 		})
 		for repetition := 1; repetition <= 5; repetition++ {
 			run.Trials = append(run.Trials, results.Trial{
-				Variant: id, Repetition: repetition, Kind: results.TrialMeasured, Outcome: results.OutcomeOK, Operations: 1, OpsPerS: 1,
+				Variant:    id,
+				Repetition: repetition,
+				Kind:       results.TrialMeasured,
+				Outcome:    results.OutcomeOK,
+				LoadResult: results.LoadResult{Operations: 1, OpsPerS: 1},
 			})
 		}
 	}

@@ -5,7 +5,7 @@
 //		2026-01-31-quick-1f0c/
 //			run.json                 the [results.Run]; every report is computed from this file
 //			results.txt              the same trials in the format of benchstat
-//			hlog/, pprof/, logs/     what single trials have saved; docs/reports.md lists all files
+//			histograms/, pprof/      what single trials have saved; docs/reports.md lists all files
 //		2026-01-31-overview-9a2e/
 //			.overview                the plan of an overview, whose parts are runs of their own
 //			batching/run.json

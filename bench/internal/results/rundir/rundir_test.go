@@ -22,14 +22,16 @@ func sampleRun() *results.Run {
 			Repetition: repetition,
 			Kind:       kind,
 			Outcome:    outcome,
-			WindowS:    0.5,
-			Operations: 1000,
-			OpsPerS:    2000,
-			BytesPerS:  512_000,
-			Response:   map[string]results.Latency{"put": latency, results.AllOperations: latency},
-			Service:    map[string]results.Latency{},
-			Series:     []results.Point{{OffsetS: 0, Operations: 400}, {OffsetS: 0.25, Operations: 600}},
-			Counters:   map[string]uint64{results.CounterWireBytes: 600_000},
+			LoadResult: results.LoadResult{
+				WindowS:    0.5,
+				Operations: 1000,
+				OpsPerS:    2000,
+				BytesPerS:  512_000,
+				Response:   map[string]results.Latency{"put": latency, results.AllOperations: latency},
+				Service:    map[string]results.Latency{},
+				Series:     []results.Point{{OffsetS: 0, Operations: 400}, {OffsetS: 0.25, Operations: 600}},
+			},
+			NodeResult: results.NodeResult{Counters: map[string]uint64{results.CounterWireBytes: 600_000}},
 		}
 	}
 	return &results.Run{

@@ -135,12 +135,20 @@ func TestGateViolations(t *testing.T) {
 	} {
 		for _, kind := range []string{results.TrialMeasured, results.TrialProfile} {
 			run := runtest.TwoBuilds(runtest.OneLoad(quiet), runtest.OneLoad(quiet))
-			run.Trials = append(run.Trials, results.Trial{Variant: id, Kind: kind, Repetition: 7, Violations: lostWrite})
+			run.Trials = append(run.Trials, results.Trial{
+				Variant:     id,
+				Kind:        kind,
+				Repetition:  7,
+				CheckResult: results.CheckResult{Violations: lostWrite},
+			})
 			g := evaluate(run, 0.05)
 			assert.Equal(t, want, g.Status, "%s trial of %s", kind, id)
 			assert.Equal(t, answer.GatePassed, g.Rows[0].Status, "%s trial of %s", kind, id)
 
-			run.Trials = append(run.Trials, results.Trial{Variant: "v01-old", Violations: lostWrite})
+			run.Trials = append(run.Trials, results.Trial{
+				Variant:     "v01-old",
+				CheckResult: results.CheckResult{Violations: lostWrite},
+			})
 			assert.Equal(t, answer.GatePassed, evaluate(run, 0.05).Status, "both builds have violations")
 		}
 	}
@@ -150,7 +158,10 @@ func TestGateViolations(t *testing.T) {
 func TestGateViolationsByLoad(t *testing.T) {
 	run := runtest.TwoBuilds(runtest.TwoLoads(quiet, quiet), runtest.TwoLoads(quiet, quiet))
 	for _, id := range []string{"v01-old", "v02-new"} {
-		run.Trials = append(run.Trials, results.Trial{Variant: id, Violations: []string{"key 7 is missing"}})
+		run.Trials = append(run.Trials, results.Trial{
+			Variant:     id,
+			CheckResult: results.CheckResult{Violations: []string{"key 7 is missing"}},
+		})
 	}
 	assert.Equal(t, answer.GateRegression, evaluate(run, 0.05).Status)
 }

@@ -17,8 +17,9 @@ import (
 func TestAnalysisDoesNotLinkTheServer(t *testing.T) {
 	out, err := exec.CommandContext(t.Context(), "go", "list", "-deps", "-test",
 		"-f", `{{.ImportPath}}:{{join .Imports " "}}`,
-		"raftlab/bench/internal/analysis",
-		"raftlab/bench/internal/analysis/cpuprofile",
+		"raftlab/bench/internal/analysis/...",
+		"raftlab/bench/internal/answer/...",
+		"raftlab/bench/internal/param",
 		"raftlab/bench/internal/design",
 		"raftlab/bench/internal/judge",
 		"raftlab/bench/internal/report/doc",
@@ -26,7 +27,7 @@ func TestAnalysisDoesNotLinkTheServer(t *testing.T) {
 		"raftlab/bench/internal/lab/history",
 		"raftlab/bench/internal/load",
 		"raftlab/bench/internal/report/phrase",
-		"raftlab/bench/internal/results",
+		"raftlab/bench/internal/results/...",
 		"raftlab/bench/internal/stats",
 	).CombinedOutput()
 	require.NoError(t, err, "%s", out)

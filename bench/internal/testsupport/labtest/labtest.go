@@ -84,9 +84,11 @@ func (l *Lab) Measure(_ context.Context, b lab.Batch) ([]results.Trial, error) {
 			Attempt:    b.Attempt,
 			Kind:       j.Kind,
 			Outcome:    results.OutcomeOK,
-			WindowS:    b.Window.Seconds(),
-			Operations: 1000,
-			OpsPerS:    1000,
+			LoadResult: results.LoadResult{
+				WindowS:    b.Window.Seconds(),
+				Operations: 1000,
+				OpsPerS:    1000,
+			},
 		}
 		if j.Failure != "" {
 			t.Downgrade(results.OutcomeFailed, j.Failure)

@@ -59,6 +59,7 @@ func ChartsOf(blocks []doc.Block) []*chart.Chart {
 	return charts
 }
 
+// Render returns what a function writes.
 func Render(t *testing.T, write func(io.Writer) error) string {
 	t.Helper()
 	var b bytes.Buffer
@@ -66,17 +67,20 @@ func Render(t *testing.T, write func(io.Writer) error) string {
 	return b.String()
 }
 
+// RenderText returns the brief report, after checking that it suits a narrow terminal.
 func RenderText(t *testing.T, reports ...*report.Report) string {
 	t.Helper()
 	texttest.CheckNarrow(t, page.Digest(reports...))
 	return Render(t, page.Digest(reports...).WriteText)
 }
 
+// RenderHTML returns the page of a report.
 func RenderHTML(t *testing.T, r *report.Report) string {
 	t.Helper()
 	return Render(t, page.Full(r).WriteHTML)
 }
 
+// RenderJSON returns the results.json of a report.
 func RenderJSON(t *testing.T, r *report.Report) string {
 	t.Helper()
 	return Render(t, func(w io.Writer) error { return export.WriteJSON(w, []*report.Report{r}) })
@@ -105,6 +109,7 @@ func Elements(t *testing.T, page string) []*html.Node {
 	return all
 }
 
+// Attribute returns the value of an element's attribute, or "".
 func Attribute(n *html.Node, name string) string {
 	for _, a := range n.Attr {
 		if a.Key == name {
@@ -146,6 +151,7 @@ func ActiveContent(t *testing.T, document string) []string {
 	return found
 }
 
+// LegendTexts returns the text of each key of a legend.
 func LegendTexts(legend []chart.Key) []string {
 	var texts []string
 	for _, entry := range legend {

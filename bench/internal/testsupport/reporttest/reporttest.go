@@ -1,3 +1,4 @@
+// Package reporttest has the reports that the tests of the packages below report share, and reads their output.
 package reporttest
 
 import (
@@ -13,7 +14,7 @@ import (
 	"raftlab/bench/internal/testsupport/runtest"
 )
 
-// ReferenceRun is a real run that is part of the repository.
+// ReferenceRun is a real run that is part of the repository. The path is relative to a package below report.
 const ReferenceRun = "../../../../profiles/reference"
 
 // NewReport returns the report of a run that exists only in memory.
@@ -77,8 +78,10 @@ func LeaderKillReport() *report.Report {
 	return NewReport(b.Run)
 }
 
+// TopologyReport returns the report of [runtest.Topologies].
 func TopologyReport() *report.Report { return NewReport(runtest.Topologies()) }
 
+// ChunkSizeReport returns the report of [runtest.Chunking], with the stages of its writes.
 func ChunkSizeReport() *report.Report {
 	r := NewReport(runtest.Chunking())
 	for i := range r.Summary.Variants {
@@ -89,14 +92,19 @@ func ChunkSizeReport() *report.Report {
 	return r
 }
 
+// StoresReport returns the report of [runtest.Stores].
 func StoresReport() *report.Report { return NewReport(runtest.Stores()) }
 
+// FailoverReport returns the report of [runtest.Failover].
 func FailoverReport() *report.Report { return NewReport(runtest.Failover()) }
 
+// ThroughputReport returns the report of [runtest.Quick].
 func ThroughputReport() *report.Report { return NewReport(runtest.Quick()) }
 
+// SettingsReport returns the report of [runtest.Settings].
 func SettingsReport() *report.Report { return NewReport(runtest.Settings()) }
 
+// CurveReport returns the report of [runtest.ChunkSizes].
 func CurveReport(others ...string) *report.Report { return NewReport(runtest.ChunkSizes(others...)) }
 
 // RunAt returns four trials of 1 s for each of two variants with the given throughput.

@@ -136,12 +136,14 @@ func (b *Builder) NewTrial(v results.Variant, repetition int) results.Trial {
 		Kind:       results.TrialMeasured,
 		Outcome:    results.OutcomeOK,
 		LoadS:      window,
-		WindowS:    window,
-		Operations: latency.Count,
-		OpsPerS:    opsPerS,
-		BytesPerS:  opsPerS * param.ValueSize.In(v.Config).Mean(),
-		Response:   map[string]results.Latency{results.AllOperations: latency},
-		Processes:  map[string]results.Process{},
+		LoadResult: results.LoadResult{
+			WindowS:    window,
+			Operations: latency.Count,
+			OpsPerS:    opsPerS,
+			BytesPerS:  opsPerS * param.ValueSize.In(v.Config).Mean(),
+			Response:   map[string]results.Latency{results.AllOperations: latency},
+		},
+		NodeResult: results.NodeResult{Processes: map[string]results.Process{}},
 	}
 
 	t.Histograms = map[string]*results.Histogram{results.AllOperations: histogramOf(latency)}

@@ -74,8 +74,7 @@ func Trial(variant string, repetition int, opsPerS float64) results.Trial {
 		Repetition: repetition,
 		Kind:       results.TrialMeasured,
 		Outcome:    results.OutcomeOK,
-		Operations: uint64(opsPerS),
-		OpsPerS:    opsPerS,
+		LoadResult: results.LoadResult{Operations: uint64(opsPerS), OpsPerS: opsPerS},
 	}
 }
 

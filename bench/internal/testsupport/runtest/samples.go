@@ -229,9 +229,7 @@ func Settings() *results.Run {
 				Repetition: repetition + 1,
 				Kind:       results.TrialMeasured,
 				Outcome:    results.OutcomeOK,
-				Operations: uint64(opsPerS),
-				OpsPerS:    opsPerS,
-				WindowS:    1,
+				LoadResult: results.LoadResult{Operations: uint64(opsPerS), OpsPerS: opsPerS, WindowS: 1},
 			})
 		}
 	}

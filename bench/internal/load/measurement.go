@@ -7,9 +7,9 @@ import (
 	"google.golang.org/grpc/codes"
 )
 
-// Recording is the result of a measured load. "Accounting" in the package comment explains which
+// Measurement is what a load has observed. "Accounting" in the package comment explains which
 // operations it counts.
-type Recording struct {
+type Measurement struct {
 	// Config is the configuration of the load, with defaults applied and with its lengths and its
 	// clients as Run has extended them.
 	Config Config
@@ -128,10 +128,10 @@ func (iv *Interval) setPercentiles(h *Histogram) {
 
 func (iv Interval) isEmptyDrain() bool { return iv.Drain && iv.Operations+iv.Errors == 0 }
 
-// UnmarshalJSON decodes a recording from a remote load generator, and rebuilds its histograms from
+// UnmarshalJSON decodes a measurement from a remote load generator, and rebuilds its histograms from
 // HlogLines.
-func (r *Recording) UnmarshalJSON(data []byte) error {
-	type plain Recording
+func (r *Measurement) UnmarshalJSON(data []byte) error {
+	type plain Measurement
 	if err := json.Unmarshal(data, (*plain)(r)); err != nil {
 		return err
 	}
@@ -139,11 +139,13 @@ func (r *Recording) UnmarshalJSON(data []byte) error {
 }
 
 // Response returns a new histogram with the response times of the given classes.
-func (r *Recording) Response(classes ...Class) *Histogram { return merge(&r.counts.response, classes) }
+func (r *Measurement) Response(classes ...Class) *Histogram {
+	return merge(&r.counts.response, classes)
+}
 
 // Service returns a new histogram with the service times of the given classes. In a closed loop,
 // they are the response times.
-func (r *Recording) Service(classes ...Class) *Histogram {
+func (r *Measurement) Service(classes ...Class) *Histogram {
 	if !r.Config.isOpenLoop() {
 		return r.Response(classes...)
 	}
@@ -151,14 +153,14 @@ func (r *Recording) Service(classes ...Class) *Histogram {
 }
 
 // ResponseAll returns a new histogram with the response times of all classes.
-func (r *Recording) ResponseAll() *Histogram { return r.Response(AllClasses...) }
+func (r *Measurement) ResponseAll() *Histogram { return r.Response(AllClasses...) }
 
 // ServiceAll returns a new histogram with the service times of all classes.
-func (r *Recording) ServiceAll() *Histogram { return r.Service(AllClasses...) }
+func (r *Measurement) ServiceAll() *Histogram { return r.Service(AllClasses...) }
 
 // Lag returns how late the load generator sent operations for which a client was free. The
 // histogram has one value per operation in an open loop, and is empty in a closed loop.
-func (r *Recording) Lag() *Histogram {
+func (r *Measurement) Lag() *Histogram {
 	if r.counts.lag == nil {
 		return NewHistogram()
 	}
@@ -166,25 +168,27 @@ func (r *Recording) Lag() *Histogram {
 }
 
 // Window returns the length of the measurement window.
-func (r *Recording) Window() time.Duration { return r.End.Sub(r.Start) }
+func (r *Measurement) Window() time.Duration { return r.End.Sub(r.Start) }
 
 // OpsPerSecond returns the throughput of acknowledged operations over the window and the drain. An
 // overloaded open loop therefore reports the throughput of the target, not the offered load.
-func (r *Recording) OpsPerSecond() float64 {
+func (r *Measurement) OpsPerSecond() float64 {
 	return r.perSecond(float64(r.Operations) + r.EdgeOperations)
 }
 
 // BytesPerSecond is like OpsPerSecond for the bytes of their values.
-func (r *Recording) BytesPerSecond() float64 { return r.perSecond(float64(r.ValueBytes) + r.EdgeBytes) }
+func (r *Measurement) BytesPerSecond() float64 {
+	return r.perSecond(float64(r.ValueBytes) + r.EdgeBytes)
+}
 
-func (r *Recording) perSecond(work float64) float64 {
+func (r *Measurement) perSecond(work float64) float64 {
 	return work / max(r.Window()+r.DrainTime, time.Nanosecond).Seconds()
 }
 
 // IsOverloaded reports whether an open loop was more than Config.BacklogTimeout behind its schedule
 // at the end of the window. The queue may be in front of the clients or, if there are enough of
 // them, in the target.
-func (r *Recording) IsOverloaded() bool {
+func (r *Measurement) IsOverloaded() bool {
 	unqueued := time.Duration(r.ResponseAll().ValueAtPercentile(1))
 	return r.Config.isOpenLoop() && (r.Backlog > 0 || r.DrainTime-unqueued > r.Config.BacklogTimeout)
 }
@@ -202,7 +206,7 @@ func merge(histograms *[numClasses]*Histogram, classes []Class) *Histogram {
 
 // addInterval fills in the percentiles of iv from c, and appends the interval to Intervals and its
 // histograms to HlogLines.
-func (r *Recording) addInterval(iv *Interval, c *counts) {
+func (r *Measurement) addInterval(iv *Interval, c *counts) {
 	if iv.Operations > 0 {
 		all := c.response[SmallPut]
 		if uint64(all.TotalCount()) < iv.Operations { // merging allocates, so skip it if possible
@@ -224,7 +228,7 @@ func (r *Recording) addInterval(iv *Interval, c *counts) {
 }
 
 // finish fills in the totals after the last interval.
-func (r *Recording) finish(rec *recorder) {
+func (r *Measurement) finish(rec *recorder) {
 	c := r.counts
 	r.Operations = c.operations
 	r.NotFound = c.notFound

@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A recording survives the JSON encoding between processes, including every histogram bucket.
-func TestRecordingJSONRoundTrip(t *testing.T) {
+// A measurement survives the JSON encoding between processes, including every histogram bucket.
+func TestMeasurementJSONRoundTrip(t *testing.T) {
 	for _, rate := range []float64{0, 500} {
 		synctest.Test(t, func(t *testing.T) {
 			c := testConfig()
@@ -28,10 +28,10 @@ func TestRecordingJSONRoundTrip(t *testing.T) {
 			require.NoError(t, err)
 			data, err := json.Marshal(want)
 			require.NoError(t, err)
-			var got Recording
+			var got Measurement
 			require.NoError(t, json.Unmarshal(data, &got))
 			require.NotZero(t, got.Operations)
-			assert.Empty(t, cmp.Diff(want, &got, cmpopts.IgnoreUnexported(Recording{})))
+			assert.Empty(t, cmp.Diff(want, &got, cmpopts.IgnoreUnexported(Measurement{})))
 			for tag, h := range want.counts.byTag {
 				assert.Equal(t, h, got.counts.byTag[tag], tag)
 			}

@@ -1,0 +1,5 @@
+// Package export writes reports for other programs.
+//
+// [WriteJSON] writes the summary and the answer of a run as they are, together with the report's conclusions.
+// [WriteCSV] writes one row for each variant, for a spreadsheet. docs/reports.md describes both formats.
+package export

@@ -1,0 +1,12 @@
+// Package findings words the answer of a run. Each kind of run has one function, which its study calls:
+//
+//	[OfComparison]    which variant to use under each set of conditions
+//	[OfLoad]          the figures of a single load
+//	[OfRateCurve]     latency against the achieved rate
+//	[OfExplanation]   what would help a load
+//	[OfGate]          whether a change is a regression
+//
+// Each returns [report.Findings]: the conclusions, the large numbers of the page, and any table or chart that takes
+// the place of the usual one. A conclusion says first what to do, and then gives the evidence. [Conclude] composes
+// it from the sentences of package advice.
+package findings

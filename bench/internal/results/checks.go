@@ -1,0 +1,39 @@
+package results
+
+// CheckResult says whether the store has kept its promises.
+type CheckResult struct {
+	// VerifiedKeys is the number of keys that were read back after the window.
+	VerifiedKeys int `json:"verified_keys"`
+	// LostKeys is the number of these keys that lacked their last acknowledged write.
+	LostKeys int `json:"lost_keys,omitempty"`
+	// Unverified says why other keys could not be read back.
+	Unverified string `json:"unverified,omitempty"`
+	// Histories is the result of the linearizability check (--verify).
+	Histories *HistoryCheck `json:"histories,omitempty"`
+	// Violations lists the consistency violations that the read-back or the linearizability check
+	// found.
+	Violations []string `json:"violations,omitempty"`
+}
+
+// HistoryCheck is the result of checking histories for linearizability (--verify).
+type HistoryCheck struct {
+	// Keys is the number of keys whose history was recorded.
+	Keys int `json:"keys"`
+	// Operations is the number of operations in these histories.
+	Operations int `json:"operations"`
+	// Indeterminate is the number of these operations whose outcome is unknown.
+	Indeterminate int `json:"indeterminate"`
+	// Inconclusive is the number of histories for which the checker timed out.
+	Inconclusive int `json:"inconclusive,omitempty"`
+	// Nonlinearizable is the number of histories that are not linearizable.
+	Nonlinearizable int `json:"nonlinearizable,omitempty"`
+	// Files lists the files in the run directory that hold the non-linearizable histories and their
+	// visualizations.
+	Files []string `json:"files,omitempty"`
+}
+
+// IsMostlyIndeterminate reports whether most operations have an unknown outcome. Such an operation
+// fits into any order, so that passing the check means little. h may be nil.
+func (h *HistoryCheck) IsMostlyIndeterminate() bool {
+	return h != nil && 2*h.Indeterminate > h.Operations
+}
