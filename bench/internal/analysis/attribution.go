@@ -49,7 +49,9 @@ var commitParts = []stage.Stage{stage.FlowControl, stage.Replication, stage.Disk
 // largestIncrease returns the stage whose mean increases the most from faster to slower, and that
 // increase in nanoseconds. It considers only increases that are significant after a Bonferroni
 // correction, and returns 0 if there are none.
-func largestIncrease(faster, slower *Samples, stages []stage.Stage, subset stage.Subset) (largest stage.Stage, ns float64) {
+func largestIncrease(
+	faster, slower *Samples, stages []stage.Stage, subset stage.Subset,
+) (largest stage.Stage, ns float64) {
 	// The parts of the commit can be compared only if both variants have timed them throughout.
 	commitKey := stage.Commit.Key(subset)
 	isUnsplit := faster.Estimate(commitKey).Center > 0 || slower.Estimate(commitKey).Center > 0

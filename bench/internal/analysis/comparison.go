@@ -8,6 +8,7 @@ import (
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/warning"
 	"raftlab/bench/internal/stats"
+	"raftlab/bench/internal/xslices"
 )
 
 // Compare compares variants with a baseline by a metric and, under a mixed load, by each operation type. These
@@ -15,7 +16,7 @@ import (
 // count. If ids includes the baseline, it is skipped.
 func (a *Analyzer) Compare(metric string, level float64, baselineID string, ids ...string) []answer.Comparison {
 	baseline := a.samples[baselineID]
-	secondary := slices.DeleteFunc(a.OperationMetrics(&baseline.Variant), func(m string) bool { return m == metric })
+	secondary := xslices.Without(a.OperationMetrics(&baseline.Variant), metric)
 	level = stats.PerComparisonConfidence(level, 1+len(secondary))
 	comparisons := a.compareBy(metric, level, baseline, ids)
 	for _, m := range secondary {

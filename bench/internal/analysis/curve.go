@@ -9,6 +9,7 @@ import (
 	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
+	"raftlab/bench/internal/xslices"
 	"raftlab/kv/setting"
 )
 
@@ -25,7 +26,7 @@ func (a *Analyzer) Curves() []answer.Curve {
 		for len(remaining) > 0 {
 			first := remaining[0]
 			isAligned := func(v *results.Variant) bool { return a.differOnlyIn(axis, v, first) }
-			aligned := slices.DeleteFunc(slices.Clone(remaining), func(v *results.Variant) bool { return !isAligned(v) })
+			aligned := xslices.Filter(remaining, isAligned)
 			remaining = slices.DeleteFunc(remaining, isAligned)
 			if points := orderedPoints(axis, aligned); points != nil {
 				lines = append(lines, points)
@@ -138,7 +139,7 @@ func curveMetrics(primary string, perMB bool) []string {
 	if cost := results.CostToLarge(primary); cost != "" {
 		others = []string{cost, cpu, throughput, results.MetricPeakMemory}
 	}
-	return append([]string{primary}, slices.DeleteFunc(others, func(m string) bool { return m == primary })...)
+	return append([]string{primary}, xslices.Without(others, primary)...)
 }
 
 // setMetric sets one metric of the points of the given variants.

@@ -8,6 +8,7 @@ import (
 	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
+	"raftlab/bench/internal/xslices"
 )
 
 // Two values of a setting measure alike if the load gives the setting nothing to do, and that is no
@@ -91,8 +92,8 @@ func (a *Analyzer) Unexercised(id, twinID string) *answer.Unexercised {
 // VariantsAlong returns the IDs of the variants that differ from the given one at most in an axis, in
 // ascending order of it. It leaves out a 0 that stands for "unlimited" or "automatic".
 func (a *Analyzer) VariantsAlong(axis, id string) []string {
-	aligned := slices.DeleteFunc(a.Run.MeasuredVariants(), func(other *results.Variant) bool {
-		return !a.differOnlyIn(axis, other, &a.samples[id].Variant)
+	aligned := xslices.Filter(a.Run.MeasuredVariants(), func(other *results.Variant) bool {
+		return a.differOnlyIn(axis, other, &a.samples[id].Variant)
 	})
 	points := sortedPoints(axis, aligned)
 	if startsWithSpecialZero(points) {

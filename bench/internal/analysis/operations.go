@@ -5,6 +5,7 @@ import (
 
 	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/xslices"
 )
 
 // countOperations adds a trial's operations to Operations if the load is mixed.
@@ -48,9 +49,8 @@ func (a *Analyzer) PrimaryMetric(g *results.Group) string {
 		return metric
 	}
 	variants := a.Run.VariantsOf(g)
-	candidates := slices.DeleteFunc(a.OperationMetrics(variants[0]), func(candidate string) bool {
-		lacksType := func(other *results.Variant) bool { return !other.Reports(results.MetricByKey(candidate)) }
-		return slices.ContainsFunc(variants, lacksType)
+	candidates := xslices.Filter(a.OperationMetrics(variants[0]), func(candidate string) bool {
+		return xslices.All(variants, func(v *results.Variant) bool { return v.Reports(results.MetricByKey(candidate)) })
 	})
 	if small := slices.DeleteFunc(slices.Clone(candidates), results.IsOfLargeRequests); len(small) > 0 {
 		candidates = small

@@ -85,24 +85,7 @@ func newSamples(run *results.Run, v *results.Variant, failed map[string]string) 
 	}
 
 	for _, t := range run.AttemptsOf(v.ID, results.TrialMeasured) {
-		if s.Error == "" {
-			s.Error = t.Problem
-		}
-		s.Errors += t.Failed()
-		for _, w := range t.Warnings {
-			if w.Kind == warning.ShortWindow && !t.Superseded {
-				s.shortWindows = append(s.shortWindows, w)
-			}
-		}
-		if t.Outcome == results.OutcomeFailed || t.Outcome == results.OutcomeInvalid {
-			s.UnusableTrials++
-		}
-		if t.Outcome == results.OutcomeEmpty && !t.Superseded {
-			s.emptyTrials = append(s.emptyTrials, t)
-		}
-		if t.Outcome == results.OutcomeOK && t.Operations > 0 && !t.Superseded {
-			s.addTrial(t, metrics)
-		}
+		s.addAttempt(t, metrics)
 	}
 	s.mergeHistograms()
 	s.Utilization, s.UtilizationIsOfCatchUp = medianUtilization(s.trials)
@@ -111,6 +94,29 @@ func newSamples(run *results.Run, v *results.Variant, failed map[string]string) 
 		s.estimateSlowest(path)
 	}
 	return s
+}
+
+// addAttempt counts the failures of a trial, and takes its values unless a later attempt has superseded it.
+func (s *Samples) addAttempt(t *results.Trial, metrics []*results.Metric) {
+	s.Error = cmp.Or(s.Error, t.Problem)
+	s.Errors += t.Failed()
+	if t.Outcome == results.OutcomeFailed || t.Outcome == results.OutcomeInvalid {
+		s.UnusableTrials++
+	}
+	if t.Superseded {
+		return
+	}
+	for _, w := range t.Warnings {
+		if w.Kind == warning.ShortWindow {
+			s.shortWindows = append(s.shortWindows, w)
+		}
+	}
+	switch {
+	case t.Outcome == results.OutcomeEmpty:
+		s.emptyTrials = append(s.emptyTrials, t)
+	case t.Outcome == results.OutcomeOK && t.Operations > 0:
+		s.addTrial(t, metrics)
+	}
 }
 
 // mergeHistograms sets Latency and OperationLatency. It leaves out a histogram that some trial

@@ -32,6 +32,21 @@ func (a *Analyzer) pooledRatios(
 		numbers[v] = i + 1
 		compared = append(compared, i+1)
 	}
+	estimates := stats.PooledRatios(a.observations(metric, numbers), compared, level)
+
+	// If memory splits a repetition into several groups, the regression may be unable to link a variant
+	// to its baseline. The two can still be paired by repetition.
+	for i, paired := range pairedRatios(metric, level, baseline, variants) {
+		if !estimates[i].HasInterval() && paired.N > estimates[i].N {
+			estimates[i] = paired
+		}
+	}
+	return estimates
+}
+
+// observations returns the values of all trials that were interleaved with one of the numbered variants. It gives
+// further numbers to the variants that it meets among them.
+func (a *Analyzer) observations(metric string, numbers map[*Samples]int) []stats.Observation {
 	number := func(v *Samples) int {
 		if _, ok := numbers[v]; !ok {
 			numbers[v] = len(numbers)
@@ -65,14 +80,5 @@ func (a *Analyzer) pooledRatios(
 			}
 		}
 	}
-	estimates := stats.PooledRatios(observations, compared, level)
-
-	// If memory splits a repetition into several groups, the regression may be unable to link a variant
-	// to its baseline. The two can still be paired by repetition.
-	for i, paired := range pairedRatios(metric, level, baseline, variants) {
-		if !estimates[i].HasInterval() && paired.N > estimates[i].N {
-			estimates[i] = paired
-		}
-	}
-	return estimates
+	return observations
 }

@@ -9,6 +9,7 @@ import (
 	"raftlab/bench/internal/answer/stage"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
+	"raftlab/bench/internal/xslices"
 )
 
 // The p99 is that of the requests of all trials together, and so are the slowest 1%: if one trial has
@@ -67,7 +68,8 @@ func hasSlowest(b *results.Breakdown) bool { return float64(b.Requests())*result
 
 // operationsOf returns the operation types under which a variant reports the latency of the path.
 func operationsOf(p stage.Path, v *results.Variant) []string {
-	ops := slices.DeleteFunc(v.ReportedOperations(), func(op string) bool { return !slices.Equal(pathsOf(op), []stage.Path{p}) })
+	takesOnlyPath := func(op string) bool { return slices.Equal(pathsOf(op), []stage.Path{p}) }
+	ops := xslices.Filter(v.ReportedOperations(), takesOnlyPath)
 	if len(ops) == 0 {
 		return []string{results.AllOperations}
 	}

@@ -7,6 +7,7 @@ import (
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/warning"
 	"raftlab/bench/internal/stats"
+	"raftlab/bench/internal/xslices"
 )
 
 // Comparison relates a variant's metric to that of its baseline. Conclusions, regression gates,
@@ -180,16 +181,16 @@ func (c *Comparison) ForOperation(op string) *Comparison {
 // HiddenDifferences returns the differences in single operation types and side effects that matter, and that
 // c hides or understates.
 func (c *Comparison) HiddenDifferences() []Comparison {
-	return slices.DeleteFunc(c.Secondary(), func(other Comparison) bool {
+	return xslices.Filter(c.Secondary(), func(other Comparison) bool {
 		isExpected := other.Verdict == c.Verdict && other.factor() < 2*c.factor()
-		return !other.Matters() || isExpected
+		return other.Matters() && !isExpected
 	})
 }
 
 // clearSideEffects returns those of SideEffects whose whole interval lies beyond [stats.EquivalenceMargin].
 func (c *Comparison) clearSideEffects() []Comparison {
-	return slices.DeleteFunc(slices.Clone(c.SideEffects), func(effect Comparison) bool {
-		return max(effect.Ratio.Lo, 1/effect.Ratio.Hi) <= 1+stats.EquivalenceMargin
+	return xslices.Filter(c.SideEffects, func(effect Comparison) bool {
+		return max(effect.Ratio.Lo, 1/effect.Ratio.Hi) > 1+stats.EquivalenceMargin
 	})
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/stats"
+	"raftlab/bench/internal/xslices"
 )
 
 // Curve shows how the metrics depend on one ordered setting, such as a size, a count, a duration or
@@ -51,5 +52,5 @@ func (c *Curve) Field(p *CurvePoint) param.Field { return param.NewField(c.Setti
 
 // Covers reports whether all variants with the given IDs lie on the curve.
 func (c *Curve) Covers(ids []string) bool {
-	return !slices.ContainsFunc(ids, func(id string) bool { return c.Point(id) == nil })
+	return xslices.All(ids, func(id string) bool { return c.Point(id) != nil })
 }

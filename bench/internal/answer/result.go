@@ -7,6 +7,7 @@ import (
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/warning"
 	"raftlab/bench/internal/stats"
+	"raftlab/bench/internal/xslices"
 )
 
 // Result is the answer for one group of variants, which ran under the same conditions.
@@ -85,7 +86,7 @@ func (r *Result) Row(id string) *Row {
 // With returns the rows that have some advice, in a new slice. Of those to use, Best comes first. Those to
 // avoid run from the largest loss to the smallest.
 func (r *Result) With(advice Advice) []Row {
-	rows := slices.DeleteFunc(slices.Clone(r.Rows), func(row Row) bool { return row.Advice != advice })
+	rows := xslices.Filter(r.Rows, func(row Row) bool { return row.Advice == advice })
 	best := slices.Index(VariantsOf(rows), r.Best)
 	switch {
 	case advice == Avoid:
@@ -98,7 +99,7 @@ func (r *Result) With(advice Advice) []Row {
 
 // UndecidedFor returns the rows that are undecided for one of the given reasons, in a new slice.
 func (r *Result) UndecidedFor(reasons ...Reason) []Row {
-	return slices.DeleteFunc(r.With(Undecided), func(row Row) bool { return !slices.Contains(reasons, row.Reason) })
+	return xslices.Filter(r.With(Undecided), func(row Row) bool { return slices.Contains(reasons, row.Reason) })
 }
 
 // Recommends reports whether the variant with the given ID is among those to use.
@@ -160,7 +161,7 @@ func (r *Result) WithoutFailures() []Comparison {
 
 // Unmeasured returns the [Result.Comparisons] of the variants that did not fail but have no valid trial.
 func (r *Result) Unmeasured() []Comparison {
-	return slices.DeleteFunc(r.WithoutFailures(), func(c Comparison) bool { return c.Problem == nil })
+	return xslices.Filter(r.WithoutFailures(), func(c Comparison) bool { return c.Problem != nil })
 }
 
 // Warning returns the first warning that invalidates a comparison or leaves a variant undecided, or

@@ -5,6 +5,7 @@ import (
 
 	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/xslices"
 )
 
 // findSweepAxis returns "value-size" or "clients" if the experiment is a sweep over that setting and
@@ -41,30 +42,32 @@ func (p *planner) findConditions() []string {
 
 	isFixed := func(axis string) bool { return slices.Contains(p.GroupBy, axis) || param.IsWorkload(axis) }
 	comparesSettings := slices.ContainsFunc(p.Axes, func(axis string) bool { return !isFixed(axis) && p.varies(axis) })
-	conditions := slices.DeleteFunc(slices.Clone(p.Axes), func(axis string) bool {
+	conditions := xslices.Filter(p.Axes, func(axis string) bool {
 		isNamed := slices.Contains(p.BaselineAxes, axis)
 		switch {
 		case slices.Contains(p.GroupBy, axis):
-			return false
+			return true
 		case axis == param.Nodes.Name: // it is hardware, but also a choice, if the experiment offers no other
-			return !comparesSettings || isNamed
+			return comparesSettings && !isNamed
+		case isNamed && !comparesSettings: // as a condition, it would leave the baseline without an effect
+			return false
 		}
-		return !isFixed(axis) || isNamed && !comparesSettings // otherwise the baseline would have no effect
+		return isFixed(axis)
 	})
 	return append(conditions, p.axesBetweenBaselines(conditions)...)
 }
 
 func (p *planner) axesWithout(axes ...string) []string {
-	return slices.DeleteFunc(slices.Clone(p.Axes), func(axis string) bool { return slices.Contains(axes, axis) })
+	return xslices.Without(p.Axes, axes...)
 }
 
 // axesBetweenBaselines returns the axes that it takes, besides some conditions, to give each baseline its
 // own group. It leaves out those that another store lacks. That store belongs to none of their values in
 // particular, so all of them are compared with the first.
 func (p *planner) axesBetweenBaselines(conditions []string) []string {
-	baselines := slices.DeleteFunc(slices.Clone(p.variants), func(v Variant) bool { return !v.Baseline })
-	return slices.DeleteFunc(p.axesWithout(conditions...), func(axis string) bool {
-		return !slices.ContainsFunc(baselines, func(v Variant) bool {
+	baselines := xslices.Filter(p.variants, func(v Variant) bool { return v.Baseline })
+	return xslices.Filter(p.axesWithout(conditions...), func(axis string) bool {
+		return slices.ContainsFunc(baselines, func(v Variant) bool {
 			isApart := func(w Variant) bool { return agreeOn(conditions, v, w) && !agreeOn([]string{axis}, v, w) }
 			lacksAxis := func(w Variant) bool {
 				return !w.Baseline && w.DiffersIn(param.Target.Name, v.Variant) && slices.Contains(w.IgnoredAxes, axis)
@@ -76,8 +79,8 @@ func (p *planner) axesBetweenBaselines(conditions []string) []string {
 
 // agreeOn reports whether two variants agree on those of some axes that affect both.
 func agreeOn(axes []string, v, w Variant) bool {
-	return !slices.ContainsFunc(results.ChangedAxes(axes, v.Variant, w.Variant), func(axis string) bool {
-		return !slices.Contains(v.IgnoredAxes, axis) && !slices.Contains(w.IgnoredAxes, axis)
+	return xslices.All(results.ChangedAxes(axes, v.Variant, w.Variant), func(axis string) bool {
+		return slices.Contains(v.IgnoredAxes, axis) || slices.Contains(w.IgnoredAxes, axis)
 	})
 }
 

@@ -16,6 +16,7 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/xslices"
 )
 
 // Question is what an experiment says about its variants.
@@ -93,7 +94,7 @@ func (p *planner) partition() [][]Variant {
 	groupOf := func(v Variant) int {
 		return slices.IndexFunc(founders, func(founder Variant) bool { return agreeOn(p.conditions, v, founder) })
 	}
-	baselines := slices.DeleteFunc(slices.Clone(p.variants), func(v Variant) bool { return !v.Baseline })
+	baselines := xslices.Filter(p.variants, func(v Variant) bool { return v.Baseline })
 	for _, v := range slices.Concat(baselines, p.variants) {
 		if groupOf(v) < 0 {
 			founders = append(founders, v)
@@ -152,7 +153,7 @@ func (p *planner) chooseControl(d *results.Design, g *results.Group, members []V
 	if p.SkipsControls || p.Kind == results.RunGate || !g.Compares() || len(working) < 2 {
 		return nil
 	}
-	original := working[max(0, slices.IndexFunc(working, func(v Variant) bool { return v.ID == g.Baseline }))]
+	original := xslices.Prefer(working, func(v Variant) bool { return v.ID == g.Baseline })
 	if original.HasFreeCPU() {
 		return nil
 	}

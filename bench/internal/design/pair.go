@@ -5,6 +5,7 @@ import (
 
 	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/xslices"
 )
 
 // Pair declares a comparison between two values of one setting.
@@ -29,13 +30,13 @@ func (p Pair) find(axes []string, group []*results.Variant) (pair results.Pair, 
 
 // variantsWith returns the variants of a group that have a value of p.Axis, and those of p.Where.
 func (p Pair) variantsWith(value string, group []*results.Variant) []*results.Variant {
-	return slices.DeleteFunc(slices.Clone(group), func(v *results.Variant) bool {
+	return xslices.Filter(group, func(v *results.Variant) bool {
 		for axis, required := range p.Where {
 			if v.ValueOf(axis) != required {
-				return true
+				return false
 			}
 		}
-		return v.ValueOf(p.Axis) != value
+		return v.ValueOf(p.Axis) == value
 	})
 }
 
@@ -54,7 +55,7 @@ func CountChanges(axes []string, group []*results.Variant, v, w *results.Variant
 			return other != axis && (isPartOf(axis, other, v) || isPartOf(axis, other, w) || follows(axis, other, group))
 		}
 		if slices.ContainsFunc(changes, belongsTo) {
-			changes = slices.DeleteFunc(changes, func(other string) bool { return other == axis })
+			changes = xslices.Without(changes, axis)
 		}
 	}
 	return len(changes)

@@ -10,6 +10,7 @@ import (
 	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
+	"raftlab/bench/internal/xslices"
 	"raftlab/kv/setting"
 )
 
@@ -20,17 +21,7 @@ var guaranteeAxes = param.WithRole(setting.RoleGuarantee, setting.RoleScenario)
 // advise judges the rows of a result whose variants are alternatives, and sets its best variant and its kind.
 // The rows must have their comparisons, and those that have failed their judgments.
 func (j *judge) advise(r *answer.Result) {
-	var candidates []string
-	for i := range r.Rows {
-		switch row := &r.Rows[i]; {
-		case row.Advice == answer.Failed:
-		case !j.Samples(row.Variant).Variant.IsAdvisable():
-			row.Judgment = undecided(answer.ReasonNotASetting)
-		default:
-			candidates = append(candidates, row.Variant)
-		}
-	}
-	candidates = j.separateTwins(r, candidates)
+	candidates := j.separateTwins(r, j.advisableVariants(r))
 
 	var contestants []string
 	for _, id := range candidates {
@@ -51,6 +42,22 @@ func (j *judge) advise(r *answer.Result) {
 	j.findLargeEnough(r)
 }
 
+// advisableVariants returns the variants that have not failed and that a user could choose. It judges the rows of
+// those that a user could not.
+func (j *judge) advisableVariants(r *answer.Result) []string {
+	var candidates []string
+	for i := range r.Rows {
+		switch row := &r.Rows[i]; {
+		case row.Advice == answer.Failed:
+		case !j.Samples(row.Variant).Variant.IsAdvisable():
+			row.Judgment = undecided(answer.ReasonNotASetting)
+		default:
+			candidates = append(candidates, row.Variant)
+		}
+	}
+	return candidates
+}
+
 // checkCandidate returns the judgment of a variant that cannot be compared with any other, or else the zero
 // value. A warning is left to the variant's comparisons, unless it has no rival.
 func (j *judge) checkCandidate(r *answer.Result, id string, isAlone bool) answer.Judgment {
@@ -59,7 +66,8 @@ func (j *judge) checkCandidate(r *answer.Result, id string, isAlone bool) answer
 	case isAlone && len(r.Unexercised) > 0:
 		return undecided(answer.ReasonUnexercised)
 	case v.Trials == 0:
-		return answer.Judgment{Advice: answer.Undecided, Reason: answer.ReasonUnmeasured, Problem: v.ErrorProblem(answer.ProblemUnmeasured)}
+		problem := v.ErrorProblem(answer.ProblemUnmeasured)
+		return answer.Judgment{Advice: answer.Undecided, Reason: answer.ReasonUnmeasured, Problem: problem}
 	case warning != nil && isAlone:
 		return answer.Judgment{Advice: answer.Undecided, Reason: answer.ReasonNotComparable, Warning: warning}
 	case v.Estimate(r.Metric).N < r.MinRepetitions:
@@ -111,29 +119,10 @@ func (j *judge) compareAll(r *answer.Result, ids []string) *contest {
 func (j *judge) hidesCost(v, w *analysis.Samples) bool {
 	info := &j.Run.Experiment
 	guarantees := slices.Concat(guaranteeAxes, info.GuaranteeAxes)
-	conditions := slices.DeleteFunc(slices.Clone(info.Axes), func(axis string) bool {
-		return !param.IsWorkload(axis) || v.Variant.Params[axis] == "" || w.Variant.Params[axis] == ""
+	conditions := xslices.Filter(info.Axes, func(axis string) bool {
+		return param.IsWorkload(axis) && v.Variant.Params[axis] != "" && w.Variant.Params[axis] != ""
 	})
 	return len(results.ChangedAxes(slices.Concat(guarantees, conditions), &v.Variant, &w.Variant)) > 0
-}
-
-// findRemedy returns the value of [answer.Result.Remedy] for a result that has its pair. If the group's baseline has
-// failed, any variant will do that is reliable and not beaten, although it may not be known as the best.
-func (j *judge) findRemedy(r *answer.Result) string {
-	if r.Baseline == j.group.Baseline {
-		if r.Avoids(r.Baseline) && !r.Avoids(r.Pair.Variant) && r.Pair.ClearGain() != nil {
-			return r.Pair.Variant
-		}
-		return ""
-	}
-	for _, id := range append([]string{r.Best}, r.Variants()...) {
-		isContestant := r.Recommends(id) || slices.Contains(answer.VariantsOf(r.UndecidedFor(
-			answer.ReasonImprecise, answer.ReasonRivalUnknown, answer.ReasonTradeOff, answer.ReasonNotComparable)), id)
-		if isContestant && analysis.CheckReliable(j.Samples(id)) == nil {
-			return id
-		}
-	}
-	return ""
 }
 
 // kindOfAdvice returns the kind of a result whose rows have their advice. "Keep" is for a baseline that the

@@ -8,6 +8,7 @@ import (
 	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
+	"raftlab/bench/internal/xslices"
 )
 
 // judge decides the result of one group.
@@ -29,7 +30,7 @@ func (j *judge) decide() answer.Result {
 	j.markFailures(&r)
 	works := func(v *analysis.Samples) bool { return r.Row(v.Variant.ID).Advice != answer.Failed }
 	if len(j.working) > 0 && j.group.Baseline != "" {
-		r = j.compareWith(j.working[max(0, slices.IndexFunc(j.working, works))])
+		r = j.compareWith(xslices.Prefer(j.working, works))
 		j.markFailures(&r) // now also against the baseline
 	}
 	r.Declared = j.compareDeclared(&r)
@@ -138,16 +139,6 @@ func (j *judge) attribute(r *answer.Result) *answer.Attribution {
 		return analysis.Attribute(pair.Metric, j.Samples(pair.Baseline), j.Samples(pair.Variant))
 	}
 	return nil
-}
-
-// Decide returns the answer to the design of a run.
-func Decide(a *analysis.Analyzer) answer.Answer {
-	var answer answer.Answer
-	for i := range a.Run.Design.Groups {
-		answer.Results = append(answer.Results, newJudge(a, &a.Run.Design.Groups[i]).decide())
-	}
-	answer.Combined = Combine(a.Run, answer.Results)
-	return answer
 }
 
 // hasVerdicts reports whether the comparisons have intervals, and no warning invalidates any of them.

@@ -6,6 +6,7 @@ import (
 
 	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/xslices"
 )
 
 // Combine reduces the results of several loads to one, which has a row for each choice of settings. That row
@@ -21,8 +22,8 @@ import (
 // leaves one, it returns that result. It returns nil if it leaves none, if the loads have different baselines or
 // one has none that works, or if only some of them are simulated.
 func Combine(run *results.Run, all []answer.Result) *answer.Result {
-	loads := slices.DeleteFunc(slices.Clone(all), func(r answer.Result) bool {
-		return run.Design.GroupOf(r.Rows[0].Variant).Goal.Purpose != results.PurposeChoose || r.Kind == answer.NotExercised
+	loads := xslices.Filter(all, func(r answer.Result) bool {
+		return run.Design.GroupOf(r.Rows[0].Variant).Goal.Purpose == results.PurposeChoose && r.Kind != answer.NotExercised
 	})
 	hasOtherBaseline := func(r answer.Result) bool {
 		return r.Baseline == "" || !run.IsSameChoice(r.Baseline, loads[0].Baseline)
@@ -118,7 +119,8 @@ func (c choice) replaces(other choice) bool {
 		if !ok || row.Advice == answer.Avoid || row.Advice == answer.Failed || row.Reason == answer.ReasonUnmeasured {
 			return false
 		}
-		if its.Advice == answer.Avoid && (row.Reason == answer.ReasonNotComparable || row.Reason == answer.ReasonFewRepetitions) {
+		lacksVerdict := row.Reason == answer.ReasonNotComparable || row.Reason == answer.ReasonFewRepetitions
+		if its.Advice == answer.Avoid && lacksVerdict {
 			return false
 		}
 	}

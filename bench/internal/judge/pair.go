@@ -7,6 +7,7 @@ import (
 	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/design"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/xslices"
 )
 
 // decidingPair returns the value of [answer.Result.Pair] for a result whose rows are complete. It is the only function
@@ -21,7 +22,7 @@ func decidingPair(run *results.Run, r *answer.Result) *answer.Comparison {
 		group := run.VariantsOf(run.Design.GroupOf(c.Variant))
 		return design.CountChanges(run.Experiment.Axes, group, run.Variant(c.Variant), run.Variant(c.Baseline)) == 1
 	}
-	return &candidates[max(0, slices.IndexFunc(candidates, isOneChange))]
+	return new(xslices.Prefer(candidates, isOneChange))
 }
 
 // pairCandidates returns the comparisons that could decide a result, the most telling first.

@@ -5,13 +5,14 @@ import (
 
 	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/stats"
+	"raftlab/bench/internal/xslices"
 )
 
 // findSaturation concludes a result whose variants differ only in their load. They are not alternatives,
 // so none gets advice. The best is the first load that no other significantly beats, and what decides is
 // how much its best rival gains.
 func (j *judge) findSaturation(r *answer.Result) {
-	loads := slices.DeleteFunc(r.Variants(), func(id string) bool { return !slices.Contains(j.working, j.Samples(id)) })
+	loads := xslices.Filter(r.Variants(), func(id string) bool { return slices.Contains(j.working, j.Samples(id)) })
 	isBetter := func(c answer.Comparison) bool { return c.Verdict == stats.Better }
 	point := j.compareWith(j.Samples(loads[0]))
 	for _, next := range loads[1:] {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/answer"
+	"raftlab/bench/internal/xslices"
 )
 
 // separateTwins returns the first of any variants that the load cannot tell apart, so that no advice
@@ -48,7 +49,7 @@ func (j *judge) findLargeEnough(r *answer.Result) {
 			continue
 		}
 		largest := ascending[numSmaller:]
-		if !slices.ContainsFunc(largest, func(id string) bool { return !slices.Contains(u.Variants, id) }) {
+		if xslices.All(largest, func(id string) bool { return slices.Contains(u.Variants, id) }) {
 			u.Variants = largest
 			u.IsLargeEnough = true
 		}

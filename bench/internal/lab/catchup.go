@@ -57,9 +57,10 @@ func (t *trial) meterCatchUp(ctx context.Context, node uint64) fault.Usage {
 		after := t.sample(ctx)
 		busy.Keep(func(r results.Resource) bool { return r.ServesCatchUp(after.Leader(), node) })
 		processes, _ := after.Since(before)
+		period := &results.Trial{NodeResult: results.NodeResult{Processes: processes}}
 		return &results.CatchUpUsage{
 			Node:        node,
-			Utilization: t.utilization(&results.Trial{NodeResult: results.NodeResult{Processes: processes}}, after.At.Sub(before.At), &busy),
+			Utilization: t.utilization(period, after.At.Sub(before.At), &busy),
 			RSSBytes:    after.Usage[testbed.NodeName(node)].GetPeakRssBytes(),
 		}
 	}

@@ -49,7 +49,8 @@ func TestAttributeUsage(t *testing.T) {
 	}
 	r.Counters = map[string]uint64{"writes": 200}
 	s.setGeneratorUsage(&r)
-	s.attributeUsage(&r, &load.Measurement{Operations: 100, WarmupOperations: 150}) // 50 before the first slice, 100 skipped
+	// Of the warm-up operations, 50 came before the first slice, and 100 were skipped.
+	s.attributeUsage(&r, &load.Measurement{Operations: 100, WarmupOperations: 150})
 	assert.Equal(t, map[string]results.Process{
 		results.ProcessGenerator: {CPUS: 1, AllocBytes: 1000, AllocCount: 10},
 		"node1":                  {CPUS: 2, AllocBytes: 2000, AllocCount: 20},

@@ -14,6 +14,7 @@ import (
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/report/tables"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/xslices"
 )
 
 // This file has what the parts share that compare some variants. They word the advice of the
@@ -32,8 +33,8 @@ func comparisonsOf(r *report.Report) []comparison {
 	var all []comparison
 	for i := range r.Answer.Results {
 		result := &r.Answer.Results[i]
-		variants := slices.DeleteFunc(report.WorkingVariants(r), func(v *answer.VariantSummary) bool {
-			return !slices.Contains(result.Variants(), v.Variant.ID)
+		variants := xslices.Filter(report.WorkingVariants(r), func(v *answer.VariantSummary) bool {
+			return slices.Contains(result.Variants(), v.Variant.ID)
 		})
 		if len(variants) > 0 {
 			baseline := r.Variant(cmp.Or(result.Baseline, variants[0].Variant.ID))
@@ -59,7 +60,7 @@ func comparing(present func(comparison) finding) func(*report.Report) finding {
 
 // with returns the variants that have the given value of a setting.
 func (c comparison) with(f param.Field) []*answer.VariantSummary {
-	return slices.DeleteFunc(slices.Clone(c.variants), func(v *answer.VariantSummary) bool { return !v.Variant.Has(f) })
+	return xslices.Filter(c.variants, func(v *answer.VariantSummary) bool { return v.Variant.Has(f) })
 }
 
 func (c comparison) avoids(v *answer.VariantSummary) bool {
@@ -68,8 +69,7 @@ func (c comparison) avoids(v *answer.VariantSummary) bool {
 
 // avoidsAll reports whether there are any variants, and the advice is against each of them.
 func (c comparison) avoidsAll(variants []*answer.VariantSummary) bool {
-	isSpared := func(v *answer.VariantSummary) bool { return !c.avoids(v) }
-	return len(variants) > 0 && !slices.ContainsFunc(variants, isSpared)
+	return len(variants) > 0 && xslices.All(variants, c.avoids)
 }
 
 // recommendsDefault reports whether the variant with the default settings is among the good ones.

@@ -88,7 +88,8 @@ func describeLink(v *results.Variant) string {
 	if bandwidth := param.LinkBandwidth.In(v.Config); !bandwidth.IsZero() {
 		link += " at " + bandwidth.Value
 	}
-	others := slices.DeleteFunc(param.Select(v.Config, param.NICBandwidth.Name, param.ClientDelay.Name), param.Field.IsZero)
+	others := param.Select(v.Config, param.NICBandwidth.Name, param.ClientDelay.Name)
+	others = slices.DeleteFunc(others, param.Field.IsZero)
 	for _, name := range param.Names("link-delay", "link-bandwidth", "nic-bandwidth", "client-delay") {
 		others = append(others, param.Select(v.Config, v.PerNodeKeys(name)...)...)
 	}

@@ -75,7 +75,7 @@ func resultSection(o *Overview) doc.Section {
 	blocks = append(blocks, doc.Note{Severity: doc.Warning, Items: problems(o)}, caveats)
 	blocks = append(blocks, summarySection(o))
 	blocks = append(blocks, leadingCharts(o)...)
-	return doc.Section{ID: profiles.ResultID, Title: "Results", HideTitle: true, Detail: doc.Full, Blocks: blocks}
+	return doc.Section{ID: page.ResultID, Title: "Results", HideTitle: true, Detail: doc.Full, Blocks: blocks}
 }
 
 // leadingCharts returns the chart of each part that has one, and then a row about latency.
@@ -109,7 +109,8 @@ func profileSections(r *report.Report) []doc.Section {
 	for i := range selected {
 		selected[i].ID = filepath.Base(r.Dir) + "-" + profiles.SectionID
 		if profiles.LeaderDir(r) != "" {
-			selected[i].Title += " with " + param.ValueSize.In(r.Run.Variant(r.Summary.Profiles.Leaders[0].Variant).Config).Label()
+			profiled := r.Run.Variant(r.Summary.Profiles.Leaders[0].Variant)
+			selected[i].Title += " with " + param.ValueSize.In(profiled.Config).Label()
 		}
 	}
 	return selected

@@ -42,21 +42,9 @@ func throughputTable(r *report.Report) doc.Table {
 		return doc.Table{}
 	}
 
-	first := &variants[0].Variant
-	loop := "closed loop"
-	if first.Thinks() {
-		loop += " with " + param.ThinkTime.In(first.Config).Flag()
-	}
-	if first.Rate() > 0 {
-		loop = "open loop at " + humanize.Count(first.Rate()) + " ops/s"
-	}
-	// A column has one unit, and the three digits that a rate has everywhere else.
-	formatRate := func(x float64) string { return humanize.Number(x/1000) + "k" }
-	if slices.ContainsFunc(rates, func(e stats.Estimate) bool { return e.Center < 1000 }) {
-		formatRate = func(x float64) string { return humanize.Number(humanize.Round(x)) }
-	}
+	formatRate := rateFormatter(rates)
 	t := doc.Table{
-		Title: phrase.Join(", ", param.ValueSize.In(first.Config).Label(), loop, r.Conditions().Trials),
+		Title: phrase.Join(", ", describeValuesAndLoop(&variants[0].Variant), r.Conditions().Trials),
 		Columns: slices.Concat(
 			doc.TextColumns("op", "calls", "topology", "storage"),
 			doc.NumberColumns("RTT", "clients", "ops/s", phrase.IntervalHeading(rates), "p50 ms", "p99 ms", "p99.9 ms"),
@@ -81,6 +69,27 @@ func throughputTable(r *report.Report) doc.Table {
 		t.AddRow(row...)
 	}
 	return t
+}
+
+// describeValuesAndLoop states the size of a variant's values, and whether it ran in a closed or an open loop.
+func describeValuesAndLoop(v *results.Variant) string {
+	loop := "closed loop"
+	switch {
+	case v.Rate() > 0:
+		loop = "open loop at " + humanize.Count(v.Rate()) + " ops/s"
+	case v.Thinks():
+		loop += " with " + param.ThinkTime.In(v.Config).Flag()
+	}
+	return phrase.Join(", ", param.ValueSize.In(v.Config).Label(), loop)
+}
+
+// rateFormatter returns the format for a column of rates. It has one unit, and the three digits that a rate has
+// everywhere else.
+func rateFormatter(rates []stats.Estimate) func(float64) string {
+	if slices.ContainsFunc(rates, func(e stats.Estimate) bool { return e.Center < 1000 }) {
+		return func(x float64) string { return humanize.Number(humanize.Round(x)) }
+	}
+	return func(x float64) string { return humanize.Number(x/1000) + "k" }
 }
 
 // describeRow names a row of the throughputTable, as in "put, 8 clients, WAL, 1 ms RTT".

@@ -28,7 +28,10 @@ func TestStylesOfAField(t *testing.T) {
 	}{
 		{field: Clients.With("1"), cell: "1", flag: "clients=1", label: "1 client", sentence: "1 client"},
 		{field: Clients.With("auto"), cell: "auto", flag: "clients=auto", label: "clients=auto", sentence: "clients=auto"},
-		{field: ValueSize.With("256"), cell: "256 B", flag: "value-size=256B", label: "256 B values", sentence: "256 B values"},
+		{
+			field: ValueSize.With("256"), cell: "256 B", flag: "value-size=256B",
+			label: "256 B values", sentence: "256 B values",
+		},
 		{field: LinkDelay.With("1ms"), cell: "1ms", flag: "link-delay=1ms", label: "link-delay=1ms", sentence: "2 ms RTT"},
 		{field: DiskDelay.With("0s"), cell: "0s", flag: "disk-delay=0s", label: "disk-delay=0s", sentence: "disk-delay=0s"},
 		{

@@ -8,6 +8,7 @@ import (
 	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/xslices"
 )
 
 // FullName names a variant by the settings that distinguish it within the whole run.
@@ -97,26 +98,26 @@ func (r *Report) withKindOfTime(settings string, variants []*answer.VariantSumma
 
 // headingAxes returns the axes without the topology if [Report.withKindOfTime] would repeat it.
 func (r *Report) headingAxes(axes []string, variants []*answer.VariantSummary) []string {
-	return slices.DeleteFunc(slices.Clone(axes), func(axis string) bool {
-		return axis == param.Topology.Name && r.kindOfTime(variants) == simulatedTime
+	return xslices.Filter(axes, func(axis string) bool {
+		return axis != param.Topology.Name || r.kindOfTime(variants) != simulatedTime
 	})
 }
 
 // VaryingAxes returns the settings that differ between any two variants of the run.
 func (r *Report) VaryingAxes() []string {
 	axes := slices.Clone(r.Run.Experiment.Axes)
-	return slices.DeleteFunc(axes, func(axis string) bool {
+	return xslices.Filter(axes, func(axis string) bool {
 		differs := func(v results.Variant) bool { return v.Params[axis] != r.Run.Variants[0].Params[axis] }
-		return !slices.ContainsFunc(r.Run.Variants, differs)
+		return slices.ContainsFunc(r.Run.Variants, differs)
 	})
 }
 
 // ConditionAxes returns the settings that differ between the conditions of the results.
 func (r *Report) ConditionAxes() []string {
 	all := r.Answer.Results
-	return slices.DeleteFunc(slices.Clone(r.Run.Experiment.Axes), func(axis string) bool {
+	return xslices.Filter(r.Run.Experiment.Axes, func(axis string) bool {
 		differs := func(result answer.Result) bool { return result.Conditions[axis] != all[0].Conditions[axis] }
-		return !slices.ContainsFunc(all, differs)
+		return slices.ContainsFunc(all, differs)
 	})
 }
 

@@ -15,6 +15,7 @@ import (
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
+	"raftlab/bench/internal/xslices"
 )
 
 // Conditions says what the variants of a run have in common, and how they were measured. A field is
@@ -75,7 +76,7 @@ func (c Conditions) Lines() []string {
 		lines = append(lines, "Preset "+p.Summary())
 	}
 	lines = append(lines, settings, phrase.Join(" · ", c.SimulatedCores, c.SimulatedDisk), c.TrialsWithWarmup)
-	return slices.DeleteFunc(lines, func(line string) bool { return line == "" })
+	return xslices.Without(lines, "")
 }
 
 // Properties returns the conditions for a page.

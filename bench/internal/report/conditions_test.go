@@ -108,5 +108,6 @@ func TestTimeWithWarmupCoversTheLongestWindow(t *testing.T) {
 			trial.WindowS, trial.LoadS = 20, 25
 		}
 	}
-	assert.Equal(t, "4 repetitions × 1–20 s (1.3–25 s with warm-up)", reporttest.NewReport(run).Conditions().TrialsWithWarmup)
+	assert.Equal(t, "4 repetitions × 1–20 s (1.3–25 s with warm-up)",
+		reporttest.NewReport(run).Conditions().TrialsWithWarmup)
 }

@@ -46,5 +46,6 @@ func TestDowntimeByOperationType(t *testing.T) {
 }
 
 func TestDowntimeNamesNoTypeIfAllWereDown(t *testing.T) {
-	assert.Contains(t, reporttest.Unwrap(reporttest.RenderText(t, mixedOutageReport(2700e6, 2690e6))), "was killed: 2.7 s. ")
+	assert.Contains(t, reporttest.Unwrap(reporttest.RenderText(t, mixedOutageReport(2700e6, 2690e6))),
+		"was killed: 2.7 s. ")
 }

@@ -1,6 +1,4 @@
 package report
 
 // The tests are in an external package, because their fixtures import this one.
-var (
-	DescribeTrials = describeTrials
-)
+var DescribeTrials = describeTrials

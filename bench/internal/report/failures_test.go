@@ -25,7 +25,9 @@ func failShare(r *report.Report, share float64) string {
 }
 
 func TestReportLeadsWithFailures(t *testing.T) {
-	for _, r := range []*report.Report{reporttest.ThroughputReport(), reporttest.TopologyReport(), reporttest.StoresReport(), reporttest.SettingsReport()} {
+	for _, r := range []*report.Report{
+		reporttest.ThroughputReport(), reporttest.TopologyReport(), reporttest.StoresReport(), reporttest.SettingsReport(),
+	} {
 		lead := "70% of the operations failed with " + r.Run.MeasuredVariants()[0].Name + "."
 		assert.True(t, strings.HasPrefix(failShare(r, 0.7), lead), r.Conclusions()[0].Text)
 		for format, output := range reporttest.RenderBoth(t, r) {

@@ -8,6 +8,7 @@ import (
 	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/xslices"
 )
 
 // The page states each setting of the variants in a chart once: in their [Report.Labels] if they
@@ -38,6 +39,8 @@ func (r *Report) Label(v *answer.VariantSummary) string {
 	return r.LabelAmong(v, all)
 }
 
+// LabelAmong returns the label that tells a variant from others, without the ignored axes. It is empty if they all
+// agree.
 func (r *Report) LabelAmong(v *answer.VariantSummary, others []*answer.VariantSummary, ignored ...string) string {
 	axes := slices.DeleteFunc(r.VaryingAxes(), func(axis string) bool {
 		return slices.Contains(ignored, axis) || agreeOn(axis, v, others)
@@ -86,7 +89,7 @@ func (r *Report) UsualSettings() param.Key {
 
 // unusualAxes returns those of some axes in which a variant does not have the usual value.
 func (r *Report) unusualAxes(v *results.Variant, axes []string) []string {
-	return slices.DeleteFunc(slices.Clone(axes), func(axis string) bool { return v.Params[axis] == r.usualValue(axis) })
+	return xslices.Filter(axes, func(axis string) bool { return v.Params[axis] != r.usualValue(axis) })
 }
 
 // usualValue returns the value of an axis that more than half of the measured variants have. It
@@ -128,7 +131,7 @@ func (r *Report) changeTogether(a, b string) bool {
 
 // agreeOn reports whether all others have the same value of an axis as v.
 func agreeOn(axis string, v *answer.VariantSummary, others []*answer.VariantSummary) bool {
-	return !slices.ContainsFunc(others, func(other *answer.VariantSummary) bool {
-		return other.Variant.Params[axis] != v.Variant.Params[axis]
+	return xslices.All(others, func(other *answer.VariantSummary) bool {
+		return other.Variant.Params[axis] == v.Variant.Params[axis]
 	})
 }

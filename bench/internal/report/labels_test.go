@@ -36,6 +36,7 @@ func TestLabelsOfSettingsThatChangeTogether(t *testing.T) {
 
 func TestLabelsKeepWhatTheBaselineLeavesUnset(t *testing.T) {
 	r := reporttest.ReportOfVariants("batching linger", "", "batching=linger", "batching=linger linger=2ms")
-	assert.Equal(t, []string{"baseline", "batching=linger", "batching=linger, linger=2ms"}, r.Labels(report.WorkingVariants(r)))
+	assert.Equal(t, []string{"baseline", "batching=linger", "batching=linger, linger=2ms"},
+		r.Labels(report.WorkingVariants(r)))
 	assert.Empty(t, r.UsualSettings())
 }

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"raftlab/bench/internal/xslices"
 )
 
 // Design is the question of a run: which variants are compared with each other, and by what. Package design
@@ -135,7 +137,7 @@ func (d *Design) IsAbout(metrics ...string) bool {
 }
 
 func (d *Design) holdsForAll(holds func(Goal) bool) bool {
-	return len(d.Groups) > 0 && !slices.ContainsFunc(d.Groups, func(g Group) bool { return !holds(g.Goal) })
+	return len(d.Groups) > 0 && xslices.All(d.Groups, func(g Group) bool { return holds(g.Goal) })
 }
 
 // SweepAxis returns the axis of the groups with PurposeSaturate, or "" if there are none.

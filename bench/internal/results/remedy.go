@@ -43,14 +43,19 @@ func (r *Run) LengthRemedy(w warning.Warning) (remedy LengthRemedy, ok bool) {
 	case warning.NotCaughtUp, warning.FollowerBehind:
 		return LengthRemedy{Option: "duration", Length: r.LongerWindow()}, true
 	case warning.Drift:
-		remedy = LengthRemedy{Option: "duration", Length: humanize.SuggestedDuration(2 * r.LongestWindowS())}
-		if w.Estimate.Center > 1 { // the cluster was still getting faster
-			remedy.Option = "warmup"
-		}
-		return remedy, true
+		return r.DriftRemedy(w.Estimate.Center), true
 	default:
 	}
 	return LengthRemedy{}, false
+}
+
+// DriftRemedy returns the remedy for a throughput that changed by the given factor during the window.
+func (r *Run) DriftRemedy(factor float64) LengthRemedy {
+	remedy := LengthRemedy{Option: "duration", Length: humanize.SuggestedDuration(2 * r.LongestWindowS())}
+	if factor > 1 { // the cluster was still getting faster
+		remedy.Option = "warmup"
+	}
+	return remedy
 }
 
 // LongerWindow returns the window to suggest for a run whose trials were too short.

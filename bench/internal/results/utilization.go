@@ -3,6 +3,8 @@ package results
 import (
 	"cmp"
 	"slices"
+
+	"raftlab/bench/internal/xslices"
 )
 
 // ResourceKind is a kind of resource that can limit throughput. The kinds other than CPUs are named by
@@ -56,7 +58,7 @@ type Utilizations []Utilization
 
 // Of returns the entries of one kind in a new slice, with the busiest first.
 func (all Utilizations) Of(kind ResourceKind) Utilizations {
-	ofKind := slices.DeleteFunc(slices.Clone(all), func(u Utilization) bool { return u.Kind != kind })
+	ofKind := xslices.Filter(all, func(u Utilization) bool { return u.Kind == kind })
 	slices.SortFunc(ofKind, func(a, b Utilization) int {
 		return cmp.Or(cmp.Compare(b.Busy, a.Busy), cmp.Compare(a.Node, b.Node), cmp.Compare(a.Peer, b.Peer))
 	})

@@ -4,7 +4,8 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"slices"
+
+	"raftlab/bench/internal/xslices"
 )
 
 // maxRepetition bounds the repetition numbers that Read accepts. The analysis allocates one
@@ -13,8 +14,8 @@ const maxRepetition = 1_000_000
 
 // hasExplanation reports whether the run records a screening, and the change of each variant but the baseline.
 func (r *Run) hasExplanation() bool {
-	lacksChange := func(v *Variant) bool { return !v.Baseline && v.Change == nil }
-	return r.Experiment.Explanation != nil && !slices.ContainsFunc(r.MeasuredVariants(), lacksChange)
+	isRecorded := func(v *Variant) bool { return v.Baseline || v.Change != nil }
+	return r.Experiment.Explanation != nil && xslices.All(r.MeasuredVariants(), isRecorded)
 }
 
 // Validate checks that the run has a known metric and that all its references resolve.

@@ -7,6 +7,7 @@ import (
 
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/xslices"
 	"raftlab/internal/printable"
 )
 
@@ -28,8 +29,8 @@ func (e excerpt) Trials() string { return e.r.Conditions().Trials }
 // Where narrows the excerpt to the groups whose variants all have some settings, such as
 // "clients=1, storage=wal". It never drops a single variant. It fails if no group is left.
 func (e excerpt) Where(selector string) (excerpt, error) {
-	e.groups = slices.DeleteFunc(slices.Clone(e.groups), func(group variantGroup) bool {
-		return slices.ContainsFunc(group.rows, func(row variantRow) bool { return !row.matches(selector) })
+	e.groups = xslices.Filter(e.groups, func(group variantGroup) bool {
+		return xslices.All(group.rows, func(row variantRow) bool { return row.matches(selector) })
 	})
 	if len(e.groups) == 0 {
 		return e, fmt.Errorf("no group of %s has %s in all of its variants", e.r.Run.Experiment.Name, selector)

@@ -16,6 +16,7 @@ import (
 	"raftlab/bench/internal/report/tables"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
+	"raftlab/bench/internal/xslices"
 )
 
 // variantGroup holds variants that a table or a bar chart shows together.
@@ -30,14 +31,14 @@ func (g *variantGroup) isSimulated() bool { return g.rows[0].Variant.IsSimulated
 // title describes the conditions that the group does not share with all the given groups.
 func (g *variantGroup) title(groups []variantGroup) string {
 	shared := sharedConditions(groups)
-	own := slices.DeleteFunc(slices.Clone(g.conditions), func(c string) bool { return slices.Contains(shared, c) })
+	own := xslices.Without(g.conditions, shared...)
 	return capitalize(strings.Join(own, ", "))
 }
 
 // sharedConditions returns the conditions that all groups have. There must be at least one group.
 func sharedConditions(groups []variantGroup) []string {
-	return slices.DeleteFunc(slices.Clone(groups[0].conditions), func(c string) bool {
-		return slices.ContainsFunc(groups, func(g variantGroup) bool { return !slices.Contains(g.conditions, c) })
+	return xslices.Filter(groups[0].conditions, func(c string) bool {
+		return xslices.All(groups, func(g variantGroup) bool { return slices.Contains(g.conditions, c) })
 	})
 }
 
@@ -168,8 +169,8 @@ func (e excerpt) Throughput() (string, error) {
 func (e excerpt) Table(metrics ...string) (string, error) {
 	var paragraphs []string
 	for _, isSimulated := range []bool{false, true} {
-		groups := slices.DeleteFunc(slices.Clone(e.groups), func(g variantGroup) bool {
-			return g.isSimulated() != isSimulated
+		groups := xslices.Filter(e.groups, func(g variantGroup) bool {
+			return g.isSimulated() == isSimulated
 		})
 		if len(groups) == 0 {
 			continue
@@ -192,7 +193,7 @@ func caption(groups []variantGroup) string {
 	if groups[0].isSimulated() {
 		method = "**Simulated**"
 	}
-	if !slices.ContainsFunc(allRows(groups), func(row variantRow) bool { return !row.Variant.HasFreeCPU() }) {
+	if xslices.All(allRows(groups), func(row variantRow) bool { return row.Variant.HasFreeCPU() }) {
 		method += ", without CPU time"
 	}
 	return phrase.Join(": ", method, doc.EscapeMarkdown(strings.Join(sharedConditions(groups), ", "))) + "."

@@ -14,6 +14,7 @@ import (
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/xslices"
 )
 
 // The readers of a document did not write its experiments. Its tables and charts therefore describe
@@ -123,10 +124,8 @@ var (
 // variantLabels returns the cells that identify a variant within its variantGroup, with their
 // headings.
 func variantLabels(r *report.Report, v *results.Variant) []doc.Property {
-	compared := slices.DeleteFunc(r.VaryingAxes(), func(axis string) bool {
-		return slices.ContainsFunc(r.Answer.Results, func(result answer.Result) bool {
-			return result.Conditions[axis] != ""
-		})
+	compared := xslices.Filter(r.VaryingAxes(), func(axis string) bool {
+		return xslices.All(r.Answer.Results, func(result answer.Result) bool { return result.Conditions[axis] == "" })
 	})
 	switch {
 	case r.Run.ComparesStores():

@@ -1,15 +1,12 @@
 package audit
 
 import (
-	"fmt"
-	"maps"
 	"math"
 	"slices"
 
 	"raftlab/bench/internal/analysis/drift"
 	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/humanize"
-	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/warning"
 	"raftlab/bench/internal/stats"
@@ -91,22 +88,6 @@ func checkCoordinatedOmission(run *results.Run) []warning.Warning {
 	return []warning.Warning{w.About(closedLoop...)}
 }
 
-// checkInvalidTrials returns one warning for all measured trials that were excluded without having
-// failed.
-func checkInvalidTrials(run *results.Run) []warning.Warning {
-	invalid := slices.DeleteFunc(run.InvalidTrials(), func(t *results.Trial) bool {
-		return t.Outcome == results.OutcomeFailed || t.Outcome == results.OutcomeEmpty // which has its own warning
-	})
-	if len(invalid) == 0 {
-		return nil
-	}
-	total := humanize.Plural(len(run.AttemptsOf("", results.TrialMeasured)), "trial")
-	w := warning.InvalidTrials.New("invalid", len(invalid), "total", total,
-		"trial", run.TrialName(invalid[0]), "problem", invalid[0].Problem)
-	addTrials(&w, run, invalid...)
-	return []warning.Warning{w}
-}
-
 // checkLag returns one warning for all trials that count toward the results although the load
 // generator's lag is a notable part of their latency.
 func checkLag(run *results.Run) []warning.Warning {
@@ -151,82 +132,4 @@ func checkIndeterminate(run *results.Run) []warning.Warning {
 	addTrials(&w, run, trials...)
 	w.Subject = nameTrials(w.Trials)
 	return []warning.Warning{w}
-}
-
-// checkTrials returns the failures and the warnings of single trials. Trials share a warning if
-// its kind and its values are the same.
-func checkTrials(run *results.Run) []warning.Warning {
-	var warnings []warning.Warning
-	add := func(w warning.Warning, t *results.Trial) {
-		i := slices.IndexFunc(warnings, func(other warning.Warning) bool {
-			return other.Kind == w.Kind && maps.Equal(other.Values, w.Values)
-		})
-		if i < 0 {
-			i = len(warnings)
-			warnings = append(warnings, w)
-		}
-		if w.Estimate.Center > warnings[i].Estimate.Center { // the remedy must suit the worst trial
-			warnings[i].Estimate = w.Estimate
-		}
-		addTrials(&warnings[i], run, t)
-		warnings[i].Subject = nameTrials(warnings[i].Trials)
-	}
-	failed := run.FailedVariants() // the results state their problems
-	for i := range run.Trials {
-		t := &run.Trials[i]
-		_, variantFailed := failed[t.Variant]
-		if t.Outcome == results.OutcomeFailed && t.Kind == results.TrialMeasured && !variantFailed {
-			add(warning.TrialFailed.New("problem", t.Problem), t)
-		}
-		if t.Unverified != "" {
-			add(warning.ReadBackFailed.New("error", t.Unverified), t)
-		}
-		for _, w := range t.Warnings {
-			affectsMetrics := t.Kind != results.TrialProfile && w.Kind != warning.ProfileFailed
-			wasRequested := w.Kind == warning.ProfileFailed && run.ProfileKind() != results.ProfileCPU
-			isAnswered := w.Kind == warning.ClientLimit && run.Experiment.Explanation.HasTried(param.Clients.Name)
-			if (affectsMetrics || wasRequested) && !isAnswered {
-				add(w, t)
-			}
-		}
-	}
-	return warnings
-}
-
-// nameTrials names the first of some trials and counts the others, which may belong to other variants.
-func nameTrials(names []string) string {
-	if len(names) == 1 {
-		return names[0]
-	}
-	return fmt.Sprintf("%s (and %s)", names[0], humanize.Plural(len(names)-1, "other trial"))
-}
-
-// addTrials adds trials, and their variants, to those that a warning affects.
-func addTrials(w *warning.Warning, run *results.Run, trials ...*results.Trial) {
-	for _, t := range trials {
-		w.Trials = append(w.Trials, run.TrialName(t))
-		if !slices.Contains(w.Variants, t.Variant) {
-			w.Variants = append(w.Variants, t.Variant)
-		}
-	}
-}
-
-// checkControls warns about each A/A control that differs from its original. If none does, it warns about
-// the worst of those that are inconclusive.
-func checkControls(run *results.Run, controls []answer.Comparison) []warning.Warning {
-	var warnings []warning.Warning
-	add := func(w warning.Warning, c *answer.Comparison) {
-		warnings = append(warnings, w.About(c.Variant, c.Baseline).WithEstimate(c.Ratio))
-	}
-	repetitions := 2 * run.Experiment.Repetitions
-	for _, c := range controls {
-		if c.Ratio.Significant() && !c.Ratio.Equivalent() {
-			add(warning.ControlDiffers.New("baseline", run.Variant(c.Baseline).Name,
-				"runs", math.Round(1/(1-c.Ratio.Confidence)), "repetitions", repetitions), &c)
-		}
-	}
-	if worst := answer.WorstControl(controls); warnings == nil && worst != nil && !worst.Ratio.Equivalent() {
-		add(warning.ControlInconclusive.New("repetitions", repetitions), worst)
-	}
-	return warnings
 }

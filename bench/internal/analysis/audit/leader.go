@@ -1,11 +1,10 @@
 package audit
 
 import (
-	"slices"
-
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/warning"
+	"raftlab/bench/internal/xslices"
 )
 
 // LeaderChangesAfterEvents returns the value for [answer.Summary.LeaderChanges].
@@ -30,7 +29,7 @@ func leaderChanges(run *results.Run, selects func(*results.Trial) bool) warning.
 		if len(trials) == 0 {
 			continue
 		}
-		example := trials[max(0, slices.IndexFunc(trials, (*results.Trial).LeaderChangedInWindow))]
+		example := xslices.Prefer(trials, (*results.Trial).LeaderChangedInWindow)
 		w := warning.LeaderChanged.New("changes", example.DescribeLeaderChanges())
 		if len(trials) > 1 {
 			w.Values["others"] = humanize.Plural(len(trials)-1, "other trial")

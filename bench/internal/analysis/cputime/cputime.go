@@ -8,6 +8,7 @@ import (
 
 	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/xslices"
 )
 
 const (
@@ -35,7 +36,8 @@ func Summarize(run *results.Run, summary *answer.Summary, subjects func(isEligib
 			trials[t.Variant] = t
 			ids = append(ids, t.Variant)
 		case t.NoLeaderProfile != "" || t.Outcome != results.OutcomeOK:
-			p.Missing = append(p.Missing, answer.MissingProfile{Variant: t.Variant, Reason: cmp.Or(t.NoLeaderProfile, t.Problem)})
+			reason := cmp.Or(t.NoLeaderProfile, t.Problem)
+			p.Missing = append(p.Missing, answer.MissingProfile{Variant: t.Variant, Reason: reason})
 		}
 	}
 	if len(ids)+len(p.Missing) == 0 {
@@ -43,7 +45,7 @@ func Summarize(run *results.Run, summary *answer.Summary, subjects func(isEligib
 	}
 
 	pair := subjects(func(id string) bool { return trials[id] != nil && summary.Variant(id).Worked() })
-	ids = slices.Concat(pair, slices.DeleteFunc(ids, func(id string) bool { return slices.Contains(pair, id) }))
+	ids = slices.Concat(pair, xslices.Without(ids, pair...))
 	hasSmallValues := func(id string) bool { return trials[id].BytesPerS < results.MinLargeValue*trials[id].OpsPerS }
 	hasNoValues := func(id string) bool { return trials[id].BytesPerS <= 0 }
 	if len(ids) == 0 || hasSmallValues(ids[0]) || slices.ContainsFunc(ids, hasNoValues) {
@@ -162,12 +164,12 @@ func compareProfiles(baseline, variant *results.Trial, baselineWeight, variantWe
 	}
 	before, wrappersBefore := cumulative(baseline)
 	after, wrappersAfter := cumulative(variant)
-	functions := slices.DeleteFunc(compare(before, after), func(c answer.CPUChange) bool {
+	functions := xslices.Filter(compare(before, after), func(c answer.CPUChange) bool {
 		isWrapper := wrappersBefore[c.Name]
 		if c.DeltaNs() > 0 {
 			isWrapper = wrappersAfter[c.Name]
 		}
-		return isWrapper || !c.ExceedsNoise
+		return !isWrapper && c.ExceedsNoise
 	})
 	return &answer.ProfileChange{
 		Layers:    compare(layerCounts(baseline.LeaderProfile), layerCounts(variant.LeaderProfile)),

@@ -128,6 +128,6 @@ func meanByRepetition(repetitions []int, values []float64) []float64 {
 }
 
 func newWarning(run *results.Run, drift stats.Estimate) warning.Warning {
-	remedy, _ := run.LengthRemedy(warning.Drift.New().WithEstimate(drift)) // this kind always has one
+	remedy := run.DriftRemedy(drift.Center)
 	return warning.Drift.New("flag", "--"+remedy.Option, "length", remedy.Length).WithEstimate(drift)
 }

@@ -148,9 +148,10 @@ func (inj *Injector) Result(wasInterrupted bool) (results.EventResult, results.D
 	return r, doubts
 }
 
-// Err returns an error if an event has failed or, unless mayMissEvents is set, if the window has ended before one.
-// The window of a profile trial or an interrupted one can be shorter than the script.
-func (inj *Injector) Err(mayMissEvents bool) error {
+// Err returns an error if an event has failed, or if the window has ended before one. A profile trial or an
+// interrupted one may miss events, because its window can be shorter than the script.
+func (inj *Injector) Err(trialKind string, wasInterrupted bool) error {
+	mayMissEvents := trialKind == results.TrialProfile || wasInterrupted
 	if inj.err == nil && len(inj.missed) > 0 && !mayMissEvents {
 		return errors.New("the window ended before events " + humanize.List(inj.missed))
 	}

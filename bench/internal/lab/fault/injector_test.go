@@ -233,7 +233,7 @@ func TestFaultsOnTopOfTheLinks(t *testing.T) {
 // record gives a trial the result of an injector, as the lab does.
 func record(trial *results.Trial, inj *Injector) {
 	trial.EventResult, trial.Doubts = inj.Result(trial.Stopped)
-	if err := inj.Err(trial.Stopped); err != nil {
+	if err := inj.Err(trial.Kind, trial.Stopped); err != nil {
 		trial.Downgrade(results.OutcomeInvalid, err.Error())
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/xslices"
 )
 
 // This file words the advice of a [answer.Result]. It compares nothing itself.
@@ -105,8 +106,8 @@ func listVariants(r *report.Report, ids []string) string {
 // DescribeUndecided names the variants that remain if a result has only losers, and gives any reason
 // other than noise. It returns "" for other results.
 func DescribeUndecided(r *report.Report, result *answer.Result) string {
-	ids := answer.VariantsOf(slices.DeleteFunc(slices.Clone(result.With(answer.Undecided)), func(j answer.Row) bool {
-		return j.Reason == answer.ReasonUnexercised // see ExplainUnexercised
+	ids := answer.VariantsOf(xslices.Filter(result.With(answer.Undecided), func(j answer.Row) bool {
+		return j.Reason != answer.ReasonUnexercised // see ExplainUnexercised
 	}))
 	names := listVariants(r, ids)
 	if len(ids) == 0 || result.Kind != answer.AvoidLosers {

@@ -120,7 +120,7 @@ func StateTradeOff(r *report.Report, result *answer.Result) string {
 
 // StateHiddenDifference words the largest difference that the primary metric of a result hides, unless
 // the advice has already taken care of it. It returns "" if there is none.
-func StateHiddenDifference(r *report.Report, result *answer.Result) string {
+func StateHiddenDifference(result *answer.Result) string {
 	if result.MainTradeOff() != nil {
 		return ""
 	}

@@ -12,6 +12,7 @@ import (
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/xslices"
 	"raftlab/transport"
 )
 
@@ -74,7 +75,7 @@ func describeTooSmall(r *report.Report, u *answer.Unexercised) string {
 
 // describeLargeEnough names the smallest of the values that the load cannot tell apart.
 func describeLargeEnough(r *report.Report, result *answer.Result, u *answer.Unexercised) string {
-	otherAxes := slices.DeleteFunc(r.ComparedAxes(result), func(axis string) bool { return axis == u.Setting })
+	otherAxes := xslices.Without(r.ComparedAxes(result), u.Setting)
 	conditions := phrase.Join(" and ", "this load", r.Variant(u.Variants[0]).Variant.Key(otherAxes...).Flags())
 	return fmt.Sprintf("With %s, %s is large enough: %s.",
 		conditions, unexercisedValues(r, u)[0].Flag(), results.EvidenceOf(u.Lacks).Observed)

@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"raftlab/bench/internal/humanize"
-	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
@@ -93,63 +92,6 @@ func validate(sides [2]Side) error {
 		return results.Usagef("%s and %s are the same run; name two different ones", sides[0].Dir, sides[1].Dir)
 	}
 	return nil
-}
-
-// caveats returns what limits the results of one side, which has the given index in each pair.
-func caveats(s Side, index int, pairs []pair) []doc.Block {
-	label := labels[index]
-	alerts := doc.Note{Severity: doc.Alert}
-	warnings := doc.Note{Severity: doc.Warning}
-	warn := func(text string) {
-		if !slices.Contains(warnings.Items, text) {
-			warnings.Items = append(warnings.Items, text)
-		}
-	}
-
-	background := 0.0
-	for _, r := range s.Reports {
-		if violations := r.Run.Violations(); len(violations) > 0 {
-			alerts.Items = append(alerts.Items, label+" has consistency violations, such as "+violations[0])
-		}
-		if !r.Run.Complete {
-			warn(label + " did not run to its end.")
-		}
-		// At --endpoints, the other programs may be the store.
-		if r.Run.Noisy() && !slices.Contains(r.ValuesOf(param.Topology.Name), param.TopologyExternal.Value) {
-			background = max(background, r.Run.BackgroundCPU)
-		}
-	}
-	usedMachine := func(p pair) bool { return p.variants[index].dependsOnMachine() }
-	if background > 0 && slices.ContainsFunc(pairs, usedMachine) {
-		warn(fmt.Sprintf("Other programs used %s of the CPU time during %s.", humanize.Percent(background), label))
-	}
-
-	var doubts []string
-	for _, p := range pairs {
-		v := p.variants[index]
-		if problem := v.problem(); problem != "" {
-			warn(phrase.Join(" with ", label, p.name) + " has " + problem + ".")
-		}
-		for _, w := range v.report.Summary.Warnings {
-			if slices.Contains(w.Variants, v.Variant.ID) && !slices.Contains(doubts, w.Fact()) {
-				doubts = append(doubts, w.Fact())
-			}
-		}
-	}
-	if len(doubts) > 0 {
-		text := label + ": " + doubts[0]
-		if len(doubts) > 1 {
-			text += fmt.Sprintf(" (its report has %s)", humanize.Plural(len(doubts)-1, "more warning"))
-		}
-		warn(text + ".")
-	}
-
-	var unmatched doc.Paragraph
-	if total := len(s.variants()); total > len(pairs) {
-		unmatched.Text = fmt.Sprintf("%s has no counterpart for %d of the %d variants of %s.",
-			labels[1-index], total-len(pairs), total, label)
-	}
-	return []doc.Block{alerts, warnings, unmatched}
 }
 
 // problem says what has gone wrong with a variant, as the object of "has", or returns "".

@@ -13,6 +13,7 @@ import (
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/xslices"
 )
 
 // difference is a setting or another condition that has different values in A and B.
@@ -88,14 +89,14 @@ func commonDifferences(pairs []pair) []difference {
 	common := pairs[0].differences()
 	for _, p := range pairs[1:] {
 		own := p.differences()
-		common = slices.DeleteFunc(common, func(d difference) bool { return !slices.Contains(own, d) })
+		common = xslices.Filter(common, func(d difference) bool { return slices.Contains(own, d) })
 	}
 	return common
 }
 
 // describeOthers lists the differences that have not been shown yet. It returns "" if there are none.
 func describeOthers(all, shown []difference) string {
-	others := slices.DeleteFunc(slices.Clone(all), func(d difference) bool { return slices.Contains(shown, d) })
+	others := xslices.Without(all, shown...)
 	return humanize.List(formatDifferences(others))
 }
 

@@ -12,6 +12,7 @@ import (
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/xslices"
 	"raftlab/kv/setting"
 )
 
@@ -160,8 +161,8 @@ func match(sides [2]Side) ([][]pair, error) {
 	var parts [][]pair
 	for _, a := range sides[0].Reports {
 		for _, b := range sides[1].Reports {
-			part := slices.DeleteFunc(slices.Clone(all), func(p pair) bool {
-				return p.variants[0].report != a || p.variants[1].report != b || counterparts[p.variants[0]] != p.variants[1]
+			part := xslices.Filter(all, func(p pair) bool {
+				return p.variants[0].report == a && p.variants[1].report == b && counterparts[p.variants[0]] == p.variants[1]
 			})
 			if len(part) > 0 {
 				parts = append(parts, part)

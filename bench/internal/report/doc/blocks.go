@@ -2,10 +2,9 @@ package doc
 
 import (
 	"html/template"
-	"slices"
-	"strings"
 
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/xslices"
 )
 
 // Block is a part of a section. The types of this package that implement it are used as values, not
@@ -52,7 +51,7 @@ func (s Stats) isEmpty(form Detail) bool { return form != Full || len(s.Shown())
 
 // Shown returns those that have a value, in a new slice.
 func (s Stats) Shown() Stats {
-	return slices.DeleteFunc(slices.Clone(s), func(stat Stat) bool { return stat.Value == "" })
+	return xslices.Filter(s, func(stat Stat) bool { return stat.Value != "" })
 }
 
 // Stat is a large number.
@@ -202,14 +201,3 @@ type Fold struct {
 }
 
 func (f Fold) isEmpty(form Detail) bool { return len(shown(f.Blocks, form)) == 0 }
-
-// join joins the texts that are not empty.
-func join(separator string, texts ...string) string {
-	var parts []string
-	for _, text := range texts {
-		if text != "" {
-			parts = append(parts, text)
-		}
-	}
-	return strings.Join(parts, separator)
-}

@@ -17,7 +17,10 @@
 // trusted. Rendering does not modify a document, so several goroutines may render it concurrently.
 package doc
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // Document is a titled list of sections.
 type Document struct {
@@ -123,4 +126,15 @@ func (s Section) visibleTitle() string {
 		return ""
 	}
 	return s.Title
+}
+
+// join joins the texts that are not empty.
+func join(separator string, texts ...string) string {
+	var parts []string
+	for _, text := range texts {
+		if text != "" {
+			parts = append(parts, text)
+		}
+	}
+	return strings.Join(parts, separator)
 }

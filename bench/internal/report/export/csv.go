@@ -15,6 +15,7 @@ import (
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/xslices"
 	"raftlab/internal/printable"
 )
 
@@ -46,7 +47,7 @@ func WriteCSV(w io.Writer, reports []*report.Report) error {
 	}
 	records := make([][]string, 1+len(rows))
 	for _, c := range csvColumns(rows) {
-		if c.isOptional && !slices.ContainsFunc(rows, func(row csvRow) bool { return c.cell(row) != "" }) {
+		if c.isOptional && xslices.All(rows, func(row csvRow) bool { return c.cell(row) == "" }) {
 			continue
 		}
 		records[0] = append(records[0], csvText(c.heading))

@@ -47,7 +47,7 @@ func TestCSVText(t *testing.T) {
 		"a=1": "a=1", "=1": "'=1", "+1": "'+1", "-1": "'-1", "@a": "'@a", "\t=1": "' =1", "\r\n=1": "'  =1",
 		"a;=1": "a;'=1", `a;"=1`: `a;'"=1`,
 	} {
-		assert.Equal(t, want, export.CsvText(text))
+		assert.Equal(t, want, export.CSVText(text))
 	}
 }
 
@@ -56,7 +56,7 @@ func TestCSVNumber(t *testing.T) {
 		0: "0", 1000: "1000", 100000: "100000", 12345678.9: "12345679", -1.23456789: "-1.23457", 1e-7: "0.0000001",
 		math.Inf(1): "",
 	} {
-		assert.Equal(t, want, export.CsvNumber(x))
+		assert.Equal(t, want, export.CSVNumber(x))
 	}
 }
 

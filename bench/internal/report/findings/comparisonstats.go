@@ -6,28 +6,29 @@ import (
 	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
+	"raftlab/bench/internal/xslices"
 )
 
 // comparisonStats chooses the large numbers of a comparison's page.
 func comparisonStats(r *report.Report) doc.Stats {
-	all := slices.DeleteFunc(slices.Clone(r.Answer.Results), func(result answer.Result) bool {
-		return result.Baseline == "" || isTooShort(&result)
+	all := xslices.Filter(r.Answer.Results, func(result answer.Result) bool {
+		return result.Baseline != "" && !isTooShort(&result)
 	})
-	isAlone := func(result answer.Result) bool { return len(result.Comparisons()) == 0 }
-	if compared := slices.DeleteFunc(slices.Clone(all), isAlone); len(compared) > 0 {
+	compares := func(result answer.Result) bool { return len(result.Comparisons()) > 0 }
+	if compared := xslices.Filter(all, compares); len(compared) > 0 {
 		all = compared
 	}
 	if len(all) > report.MaxDetailedResults { // a selection of the changes could hide a loss
 		// A curve without a declared baseline starts at an extreme, which does not represent the run.
 		hasBaseline := func(result answer.Result) bool { return r.Variant(result.Baseline).Variant.Baseline }
-		first := all[max(0, slices.IndexFunc(all, hasBaseline))]
+		first := xslices.Prefer(all, hasBaseline)
 		return variantStats(r, r.Variant(first.Baseline), first.Metric)
 	}
 
 	var list doc.Stats
 	for i := range all {
 		limit := statsPerRow / len(all)
-		if !isAlone(all[i]) {
+		if compares(all[i]) {
 			limit = max(limit, 2) // a value and its change
 		}
 		list = append(list, resultStats(r, &all[i], limit)...)

@@ -38,7 +38,8 @@ func Conclude(r *report.Report, result *answer.Result) string {
 // qualify completes the conclusion of a result. It names the variants that stall or reject the
 // values, but not other failures, which a report lists separately.
 func qualify(r *report.Report, result *answer.Result, text string) string {
-	text = phrase.Join(" ", text, advice.StateDeclared(r, result), advice.StateHiddenDifference(r, result), advice.ExplainUnexercised(r, result))
+	text = phrase.Join(" ", text,
+		advice.StateDeclared(r, result), advice.StateHiddenDifference(result), advice.ExplainUnexercised(r, result))
 	if result.Kind == answer.Inconclusive { // lead with what is certain
 		return phrase.Join(" ", concludeLimits(r, result), text)
 	}

@@ -18,6 +18,7 @@ import (
 	"raftlab/bench/internal/request"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
+	"raftlab/bench/internal/xslices"
 	"raftlab/kv/setting"
 )
 
@@ -117,8 +118,7 @@ func changesTable(r *report.Report, result *answer.Result) doc.Table {
 	)}
 	t.AddRow("", "baseline", value(result.Baseline), "", "")
 
-	explanation := r.Run.Experiment.Explanation
-	isMentioned := map[string]bool{param.Cores.Name: explanation.IsCPUBound}
+	isMentioned := map[string]bool{param.Cores.Name: r.Run.Experiment.Explanation.IsCPUBound}
 	for _, kind := range changeKinds {
 		for _, c := range changesOf(r, result, kind.role) {
 			if c.ClearGain() == nil && c.Verdict != stats.Inconclusive && c.Verdict != stats.Better {
@@ -130,11 +130,21 @@ func changesTable(r *report.Report, result *answer.Result) doc.Table {
 			}
 		}
 	}
+	t.Notes = describeOtherAttempts(r, result, isMentioned)
+	return t
+}
+
+// describeOtherAttempts accounts for the settings that were tried and have no row in a [changesTable].
+// isMentioned has the names of those that need no note, and gains those that a note names.
+func describeOtherAttempts(r *report.Report, result *answer.Result, isMentioned map[string]bool) []string {
+	explanation := r.Run.Experiment.Explanation
+	var notes []string
+
 	// The judge withholds the figures of the baseline's twins, although they looked promising. The twins of
 	// another change have their rows.
 	withheld := *result
-	withheld.Unexercised = slices.DeleteFunc(slices.Clone(result.Unexercised), func(u answer.Unexercised) bool {
-		return !slices.Contains(u.Variants, result.Baseline)
+	withheld.Unexercised = xslices.Filter(result.Unexercised, func(u answer.Unexercised) bool {
+		return slices.Contains(u.Variants, result.Baseline)
 	})
 	for _, twins := range withheld.Unexercised {
 		isMentioned[setting.NameOf(twins.Setting)] = true
@@ -147,16 +157,16 @@ func changesTable(r *report.Report, result *answer.Result) doc.Table {
 		}
 	}
 	if len(unconfirmed) > 0 {
-		t.Notes = append(t.Notes, "One trial also suggested a gain from "+humanize.List(unconfirmed)+".")
+		notes = append(notes, "One trial also suggested a gain from "+humanize.List(unconfirmed)+".")
 	}
 	others := slices.DeleteFunc(slices.Clone(explanation.Tried), func(name string) bool { return isMentioned[name] })
 	if len(others) > 0 {
-		t.Notes = append(t.Notes, "No gain was seen from "+humanize.Alternatives(others)+".")
+		notes = append(notes, "No gain was seen from "+humanize.Alternatives(others)+".")
 	}
 	if text := advice.ExplainUnexercised(r, &withheld); text != "" {
-		t.Notes = append(t.Notes, text)
+		notes = append(notes, text)
 	}
-	return t
+	return notes
 }
 
 func formatGain(c *answer.Comparison) string {

@@ -1,6 +1,4 @@
 package findings
 
 // The tests are in an external package, because their fixtures import this one.
-var (
-	ChangeStats = changeStats
-)
+var ChangeStats = changeStats

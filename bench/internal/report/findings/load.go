@@ -17,6 +17,7 @@ import (
 	"raftlab/bench/internal/report/tables"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
+	"raftlab/bench/internal/xslices"
 )
 
 // OfLoad words the run of a single load.
@@ -51,7 +52,10 @@ func OfLoad(r *report.Report) report.Findings {
 				doc.Property{Name: "Downtime", Value: m.downtime(r)},
 				doc.Property{Name: "Catch-up", Value: tables.MetricCell(m.VariantSummary, results.MetricCatchUp).Text},
 			),
-			doc.Note{Severity: doc.Warning, Text: phrase.Join(" ", m.shortfall(), advice.ExplainSnapshots(r, r.Answer.Results...))},
+			doc.Note{
+				Severity: doc.Warning,
+				Text:     phrase.Join(" ", m.shortfall(), advice.ExplainSnapshots(r, r.Answer.Results...)),
+			},
 		}},
 		{Blocks: []doc.Block{histogram}},
 	}
@@ -78,7 +82,7 @@ func missingStages(run *results.Run) doc.Property {
 
 // figures lists those of some properties that have a value.
 func figures(items ...doc.Property) doc.Properties {
-	items = slices.DeleteFunc(items, func(p doc.Property) bool { return p.Value == "" })
+	items = xslices.Filter(items, func(p doc.Property) bool { return p.Value != "" })
 	return doc.Properties{Layout: doc.Aligned, Items: items}
 }
 

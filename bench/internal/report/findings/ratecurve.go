@@ -62,18 +62,10 @@ func describeRates(r *report.Report, curve *answer.Result) string {
 
 // ratesTable has a row for each point, and a subheading for each curve if there are several.
 func ratesTable(r *report.Report) doc.Table {
-	metrics := []string{results.MetricThroughput, results.MetricP50, results.MetricP99}
-	if m, isChosen := results.LookupMetric(r.Run.Experiment.Metric); isChosen && !slices.Contains(metrics, m.Key) {
-		metrics = append(metrics, m.Key)
-	}
+	metrics := rateMetrics(r)
 	var tails []stats.Estimate
-	hasErrors := false
 	for _, v := range r.Summary.Variants {
-		hasErrors = hasErrors || v.Errors > 0
 		tails = append(tails, v.Metrics[results.MetricP99])
-	}
-	if hasErrors {
-		metrics = append(metrics, results.MetricFailedOps)
 	}
 	hasIntervals := slices.ContainsFunc(tails, stats.Estimate.HasInterval)
 
@@ -90,24 +82,40 @@ func ratesTable(r *report.Report) doc.Table {
 			t.AddRow(r.FormatConditions(curve.Conditions))
 		}
 		for _, id := range curve.Variants() {
-			v := r.Variant(id)
-			row := []string{param.Rate.In(v.Variant.Config).Cell()}
-			for _, metric := range metrics {
-				var cell tables.Cell
-				if v.Worked() {
-					cell = tables.MetricCell(v, metric)
-				}
-				row = append(row, cell.PlainText())
-				if metric == results.MetricP99 && hasIntervals {
-					row = append(row, cmp.Or(cell.Range, doc.Missing))
-				}
-			}
-			status := v.Status()
-			if status == answer.StatusOK {
-				status = ""
-			}
-			t.AddRow(append(row, status)...)
+			t.AddRow(rateRow(r.Variant(id), metrics, hasIntervals)...)
 		}
 	}
 	return t
+}
+
+// rateMetrics returns the metrics in a [ratesTable]. The throughput comes first.
+func rateMetrics(r *report.Report) []string {
+	metrics := []string{results.MetricThroughput, results.MetricP50, results.MetricP99}
+	if m, isChosen := results.LookupMetric(r.Run.Experiment.Metric); isChosen && !slices.Contains(metrics, m.Key) {
+		metrics = append(metrics, m.Key)
+	}
+	if slices.ContainsFunc(r.Summary.Variants, func(v answer.VariantSummary) bool { return v.Errors > 0 }) {
+		metrics = append(metrics, results.MetricFailedOps)
+	}
+	return metrics
+}
+
+// rateRow returns the cells of one point in a [ratesTable]. With hasIntervals, p99 is followed by its interval.
+func rateRow(v *answer.VariantSummary, metrics []string, hasIntervals bool) []string {
+	row := []string{param.Rate.In(v.Variant.Config).Cell()}
+	for _, metric := range metrics {
+		var cell tables.Cell
+		if v.Worked() {
+			cell = tables.MetricCell(v, metric)
+		}
+		row = append(row, cell.PlainText())
+		if metric == results.MetricP99 && hasIntervals {
+			row = append(row, cmp.Or(cell.Range, doc.Missing))
+		}
+	}
+	status := v.Status()
+	if status == answer.StatusOK {
+		status = ""
+	}
+	return append(row, status)
 }

@@ -16,6 +16,7 @@ import (
 	"raftlab/bench/internal/report/tables"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
+	"raftlab/bench/internal/xslices"
 )
 
 // storesTable has a row for each configuration of a store, starting with the baseline, and a column
@@ -33,7 +34,7 @@ func storesTable(r *report.Report) doc.Table {
 	rows := map[string][]string{} // by the compared settings
 	for i, result := range all {
 		t.Columns = append(t.Columns, loadColumn(r, &result))
-		compared := slices.DeleteFunc(r.VaryingAxes(), func(axis string) bool { return result.Conditions[axis] != "" })
+		compared := xslices.Filter(r.VaryingAxes(), func(axis string) bool { return result.Conditions[axis] == "" })
 		ids := result.Variants()
 		if j := slices.Index(ids, result.Baseline); j > 0 {
 			ids = slices.Insert(slices.Delete(ids, j, j+1), 0, result.Baseline)

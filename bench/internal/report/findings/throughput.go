@@ -5,49 +5,53 @@ import (
 	"slices"
 	"strings"
 
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
+	"raftlab/bench/internal/xslices"
 )
 
 // throughputHeadline states the peak throughput of each operation for each call mode, and the
 // single-client latency.
 func throughputHeadline(r *report.Report) string {
-	type workload struct{ calls, op string }
-	peak := map[workload]stats.Estimate{}
-	var ops []string
-	var singleClient string
+	var measured []*answer.VariantSummary
+	for _, variant := range r.Run.MeasuredVariants() {
+		measured = append(measured, r.Variant(variant.ID))
+	}
+	working := xslices.Filter(measured, (*answer.VariantSummary).Worked)
+	peaks := describePeaks(working)
+	if peaks == "" {
+		return ""
+	}
+
 	label := "Peak throughput"
 	if len(r.Summary.Failures) > 0 { // the store's limits were exceeded, not found
 		label = "Throughput of the successful operations"
 	}
+	if len(working) < len(measured) && !r.Run.Complete { // the fastest variant may be among the missing ones
+		label += " so far"
+	}
+	return phrase.Join(" ", label+": "+peaks+".", stateSingleClientLatency(working))
+}
+
+// describePeaks lists the highest throughput of each operation, in a clause for each call mode.
+func describePeaks(variants []*answer.VariantSummary) string {
+	type workload struct{ calls, op string }
 	throughput := results.MetricByKey(results.MetricThroughput)
-	separator := ": "
-	for _, variant := range r.Run.MeasuredVariants() {
-		v := r.Variant(variant.ID)
-		if !v.Worked() {
-			if !r.Run.Complete { // the fastest variant may be among the missing ones
-				separator = " so far: "
-			}
-			continue
-		}
-		op := variant.LoadName()
+	peak := map[workload]stats.Estimate{}
+	var ops []string
+	for _, v := range variants {
+		op := v.Variant.LoadName()
 		if !slices.Contains(ops, op) {
 			ops = append(ops, op)
 		}
-		key := workload{calls: param.Calls.Of(variant.Params), op: op}
+		key := workload{calls: param.Calls.Of(v.Variant.Params), op: op}
 		if e := v.Metrics[throughput.Key]; e.Center > peak[key].Center {
 			peak[key] = e
-		}
-
-		p50 := v.Metrics[results.MetricP50].Center
-		hasP50 := p50 > 0 && !results.IsFailedLatency(results.MetricP50, p50)
-		if singleClient == "" && param.Clients.Of(variant.Params) == 1 && hasP50 {
-			subject := phrase.Join(" ", "Single-client", op, "latency")
-			singleClient = fmt.Sprintf(" %s: %s (p50).", subject, humanize.Latency(p50))
 		}
 	}
 
@@ -64,8 +68,18 @@ func throughputHeadline(r *report.Report) string {
 			clauses = append(clauses, phrase.Join(" with ", humanize.List(rates)+" ops/s", mode.Noun))
 		}
 	}
-	if len(clauses) == 0 {
-		return ""
+	return strings.Join(clauses, "; ")
+}
+
+// stateSingleClientLatency gives the p50 of the first variant that has one client, or returns "".
+func stateSingleClientLatency(variants []*answer.VariantSummary) string {
+	for _, v := range variants {
+		p50 := v.Metrics[results.MetricP50].Center
+		hasP50 := p50 > 0 && !results.IsFailedLatency(results.MetricP50, p50)
+		if param.Clients.Of(v.Variant.Params) == 1 && hasP50 {
+			subject := phrase.Join(" ", "Single-client", v.Variant.LoadName(), "latency")
+			return fmt.Sprintf("%s: %s (p50).", subject, humanize.Latency(p50))
+		}
 	}
-	return label + separator + strings.Join(clauses, "; ") + "." + singleClient
+	return ""
 }

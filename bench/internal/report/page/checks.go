@@ -13,6 +13,7 @@ import (
 	"raftlab/bench/internal/report/tables"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/warning"
+	"raftlab/bench/internal/xslices"
 )
 
 // ChecksID is the anchor of the checks on a page.
@@ -168,7 +169,7 @@ func describePassedChecks(r *report.Report) []string {
 		checks = append(checks, readsCheck(r), ReadBackCheck(r.Run.Trials), linearizabilityCheck(r.Run))
 	}
 	checks = append(checks, ControlCheck(&r.Summary))
-	return slices.DeleteFunc(checks, func(check string) bool { return check == "" })
+	return xslices.Without(checks, "")
 }
 
 // readsCheck says how many gets found their key, and how much the scans returned.

@@ -94,9 +94,11 @@ func TestWideIntervalsAreInconclusive(t *testing.T) {
 	assert.NotContains(t, text, passed)
 	assert.Contains(t, text, "! A/A control is inconclusive")
 
-	assert.Contains(t, reporttest.Unwrap(reporttest.RenderText(t, withNoise(reporttest.SettingsReport(), "v04"))), "Undecided between")
+	assert.Contains(t, reporttest.Unwrap(reporttest.RenderText(t, withNoise(reporttest.SettingsReport(), "v04"))),
+		"Undecided between")
 	assert.Regexp(t, `hashicorp +[\d.k]+ \(\?\)`, reporttest.RenderText(t, withNoise(reporttest.StoresReport(), "v04")))
-	assert.Contains(t, reporttest.RenderHTML(t, withNoise(reporttest.ChunkSizeReport(), "v02")), "</span>inconclusive <small>")
+	assert.Contains(t, reporttest.RenderHTML(t, withNoise(reporttest.ChunkSizeReport(), "v02")),
+		"</span>inconclusive <small>")
 }
 
 // A cluster that has stalled can't be read back, so the check must not claim all keys.

@@ -178,7 +178,9 @@ func TestChromium(t *testing.T) {
   found.scrolls = [...document.querySelectorAll(".scroll")].some(box => box.scrollWidth > box.clientWidth);
 });</script>`
 	const desktop = "1400,900"
-	for name, r := range map[string]*report.Report{"topology": reporttest.TopologyReport(), "chunk-size": reporttest.ChunkSizeReport()} {
+	for name, r := range map[string]*report.Report{
+		"topology": reporttest.TopologyReport(), "chunk-size": reporttest.ChunkSizeReport(),
+	} {
 		page := strings.Replace(reporttest.RenderHTML(t, r), "<body>", "<body>"+probe, 1)
 		for _, window := range []string{desktop, "500,900"} {
 			body := regexp.MustCompile(`<body[^>]*>`).FindString(openInBrowser(t, page, window))

@@ -27,7 +27,8 @@ func Sections(r *report.Report) []doc.Section { return runSections(r, 1) }
 func runSections(r *report.Report, numRuns int) []doc.Section {
 	maxRows := maxTableRows / numRuns
 	return slices.Concat(
-		[]doc.Section{doc.InFull(Violations(r.Run)), resultSection(r), tables.CeilingSection(r), plot.LagSection(r), plot.TimelinesSection(r)},
+		[]doc.Section{doc.InFull(Violations(r.Run)), resultSection(r)},
+		[]doc.Section{tables.CeilingSection(r), plot.LagSection(r), plot.TimelinesSection(r)},
 		plot.CurveSections(r, false),
 		[]doc.Section{plot.SequenceSection(r), latencySection(r), tables.ResourcesSection(r)},
 		r.Findings.Sections,

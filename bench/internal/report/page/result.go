@@ -8,14 +8,16 @@ import (
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
-	"raftlab/bench/internal/report/profiles"
 	"raftlab/bench/internal/results"
 )
+
+// ResultID is the ID of the section with the result of a run.
+const ResultID = "result"
 
 // resultSection leads a report with the conclusions, and with whatever limits them.
 func resultSection(r *report.Report) doc.Section {
 	return doc.Section{
-		ID:        profiles.ResultID,
+		ID:        ResultID,
 		Title:     "Result",
 		HideTitle: true,
 		Attached:  true,

@@ -36,7 +36,8 @@ func TestWithheldVerdictIsNotRepeated(t *testing.T) {
 	run := reporttest.RunAt(1000)
 	run.Trials = run.Trials[:4]
 	run.Warnings.Add(warning.FewRepetitions.New("needed", 4, "repetitions", 2))
-	assert.Equal(t, 1, strings.Count(reporttest.Unwrap(reporttest.RenderText(t, reporttest.NewReport(run))), "this run has 2"))
+	unwrapped := reporttest.Unwrap(reporttest.RenderText(t, reporttest.NewReport(run)))
+	assert.Equal(t, 1, strings.Count(unwrapped, "this run has 2"))
 }
 
 // Warnings name variants by their settings.
@@ -89,7 +90,8 @@ func TestFixedRateIsShown(t *testing.T) {
 }
 
 func TestMarkdownGolden(t *testing.T) {
-	golden.Check(t, filepath.Join("testdata", "comparison.md.golden"), reporttest.Render(t, page.Digest(reporttest.ChunkSizeReport()).WriteMarkdown))
+	golden.Check(t, filepath.Join("testdata", "comparison.md.golden"),
+		reporttest.Render(t, page.Digest(reporttest.ChunkSizeReport()).WriteMarkdown))
 }
 
 // The brief report counts the failures that it leaves to the page.

@@ -6,14 +6,15 @@
 package phrase
 
 import (
-	"slices"
 	"strings"
 	"unicode"
+
+	"raftlab/bench/internal/xslices"
 )
 
 // Join joins the parts that are not empty.
 func Join(separator string, parts ...string) string {
-	return strings.Join(slices.DeleteFunc(slices.Clone(parts), func(s string) bool { return s == "" }), separator)
+	return strings.Join(xslices.Without(parts, ""), separator)
 }
 
 // Capitalize starts a text with a capital letter, unless it starts with a percentile such as p99.

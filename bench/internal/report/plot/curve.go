@@ -13,6 +13,7 @@ import (
 	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/xslices"
 )
 
 // curveLine is a curve with the name that sets it apart from the others in its chart.
@@ -186,7 +187,8 @@ func curveChart(metric *results.Metric, lines ...curveLine) *chart.Chart {
 		out.AddCaption("On a line with hollow markers, the filled ones are recommended.")
 	}
 	if ErrorBarCaption(out.Series) != "" {
-		out.Legend = append(out.Legend, chart.Key{Text: phrase.BandHeading(all, metric.Key), Sample: chart.Band, Style: style})
+		band := chart.Key{Text: phrase.BandHeading(all, metric.Key), Sample: chart.Band, Style: style}
+		out.Legend = append(out.Legend, band)
 	}
 
 	slices.SortStableFunc(all.Points, func(a, b answer.CurvePoint) int { return cmp.Compare(a.X, b.X) })
@@ -216,8 +218,8 @@ func curveYAxis(all []chart.Series, metric *results.Metric) chart.Axis {
 
 // describeExtremes says where one metric of a curve is lowest and highest.
 func describeExtremes(c *answer.Curve, metric *results.Metric) string {
-	points := slices.DeleteFunc(slices.Clone(c.Points), func(p answer.CurvePoint) bool {
-		return PlottedValue(&p, metric.Key) <= 0
+	points := xslices.Filter(c.Points, func(p answer.CurvePoint) bool {
+		return PlottedValue(&p, metric.Key) > 0
 	})
 	slices.SortStableFunc(points, func(a, b answer.CurvePoint) int {
 		return cmp.Compare(a.Metrics[metric.Key].Center, b.Metrics[metric.Key].Center)

@@ -6,11 +6,14 @@ var (
 	LatencyOverTime  = latencyOverTime
 	LeadingCharts    = leadingCharts
 	LineChart        = lineChart
-	MaxBins          = maxBins
 	PercentileChart  = percentileChart
 	StageCharts      = stageCharts
 	StageStyle       = stageStyle
-	StepsPerNine     = stepsPerNine
 	TimeSeriesCharts = timeSeriesCharts
 	TimelineCharts   = timelineCharts
+)
+
+const (
+	MaxBins      = maxBins
+	StepsPerNine = stepsPerNine
 )

@@ -6,32 +6,16 @@ import (
 	"math"
 	"slices"
 	"strconv"
-	"time"
 
 	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report"
-	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
+	"raftlab/bench/internal/xslices"
 )
-
-// Latency plots the distribution of the latency, how it depends on the load, and its stages.
-func Latency(r *report.Report) doc.Charts {
-	return Figures(r.Run, append(leadingCharts(r), stageCharts(r)...))
-}
-
-// leadingCharts returns the line charts and the histogram of a run in the order of the page. A chart
-// of the primary metric comes first.
-func leadingCharts(r *report.Report) []*chart.Chart {
-	charts := []*chart.Chart{percentileChart(r), histogramChart(r), Saturation(r, results.MetricP99)}
-	if main := r.Findings.Chart; main != nil {
-		charts = []*chart.Chart{main, charts[2], charts[0], charts[1]}
-	}
-	return slices.DeleteFunc(charts, func(c *chart.Chart) bool { return c == nil })
-}
 
 const (
 	// maxNines limits the percentile chart to 99.999%.
@@ -41,9 +25,6 @@ const (
 	// maxLinearTail is the largest ratio of the tail to the median for which a latency axis is linear.
 	// Beyond it, most requests would be squeezed against zero.
 	maxLinearTail = 25
-	// maxBins is the largest number of bins in a histogram, and minBinCount their smallest mean count.
-	maxBins     = 48
-	minBinCount = 10
 )
 
 // latencies holds the histograms of the variants that the latency charts compare.
@@ -137,15 +118,6 @@ func percentileChart(r *report.Report) *chart.Chart {
 	return c
 }
 
-// describeRepetitions says how the latencies of some variants were measured.
-func describeRepetitions(variants ...*answer.VariantSummary) string {
-	text := phrase.Capitalize(describeLoop(variants...))
-	if slices.ContainsFunc(variants, func(v *answer.VariantSummary) bool { return v.Trials > 1 }) {
-		text += ", all repetitions merged"
-	}
-	return text + "."
-}
-
 // percentileSeries returns the line of a variant's percentiles for the requests in h, which is one of its
 // histograms. Its x values count nines: 2 is the 99th percentile. It has a marker at each whole nine, and
 // where its failed requests begin.
@@ -208,8 +180,7 @@ func (l *latencies) describeTails() string {
 	var metric *results.Metric
 	for _, key := range []string{results.MetricP99, "p90-latency-ns"} {
 		metric = results.MetricByKey(key)
-		hasTooFew := func(h *results.Histogram) bool { return !hasSamplesFor(h, metric) }
-		if !slices.ContainsFunc(l.histograms, hasTooFew) {
+		if xslices.All(l.histograms, func(h *results.Histogram) bool { return hasSamplesFor(h, metric) }) {
 			break
 		}
 	}
@@ -234,79 +205,4 @@ func (l *latencies) describeTails() string {
 	}
 	return fmt.Sprintf("%s ranges from %s with %s to %s with %s.", metric.Name,
 		humanize.Latency(tailOf(lowest)), nameOf(lowest), humanize.Latency(tailOf(highest)), nameOf(highest))
-}
-
-// histogramChart returns the latency histogram of the baseline, or nil if no variant has a histogram.
-func histogramChart(r *report.Report) *chart.Chart {
-	l := selectLatencies(r)
-	if l == nil {
-		return nil
-	}
-	return histogramChartOf(r, l.variants[l.reference], l.histograms[l.reference], l.requests)
-}
-
-// Histogram plots the latency of all requests of a variant. It returns nil if they are too few, or
-// if the variant is overloaded.
-func Histogram(r *report.Report, v *answer.VariantSummary) *chart.Chart {
-	if !hasDistribution(v) {
-		return nil
-	}
-	return histogramChartOf(r, v, v.Latency, "requests")
-}
-
-// histogramChartOf plots a variant's histogram up to at least its p99. requests names what it counts.
-func histogramChartOf(r *report.Report, v *answer.VariantSummary, all *results.Histogram, requests string) *chart.Chart {
-	h := &results.Histogram{MaxNs: all.MaxNs, Buckets: all.Buckets} // failed requests have no latency
-	quantile := func(q float64) float64 { return max(1, float64(h.Quantile(q))) }
-	stated := func(q float64) float64 {
-		if latency := statedPercentile(v, all, q); latency < float64(results.FailedLatencyNs) {
-			return max(1, latency)
-		}
-		return 0
-	}
-	x := chart.Linear(max(quantile(0.99), stated(0.99)))
-	numBins := int(min(maxBins, max(maxBins/4, h.Count()/minBinCount)))
-	if quantile(0.99) > maxLinearTail*quantile(0.5) {
-		x = chart.Log(quantile(0), quantile(1)+1)
-		x.WidestLabel = "500 ms"
-	} else { // let the ticks fall on the edges of bins
-		numBins -= numBins % x.Steps()
-	}
-
-	c := &chart.Chart{Title: phrase.Join(" with ", "Latency histogram", phrase.InSentence(r.TitleOf(v)))}
-	edge := func(i int) float64 { return x.At(float64(i) / float64(numBins)) }
-	highest := 0.0
-	for i := range numBins {
-		from, to := edge(i), edge(i+1)
-		if share := h.Share(time.Duration(from), time.Duration(to)); share > 0 {
-			tooltip := fmt.Sprintf("%s to %s: %s", humanize.Latency(from), humanize.Latency(to), humanize.Percent(share))
-			c.Bins = append(c.Bins, chart.Span{From: from, To: to, Height: share, Tooltip: tooltip})
-			highest = max(highest, share)
-		}
-	}
-	c.X = x.Labeled("latency", humanize.Latency[float64])
-	c.Y = chart.Linear(highest).Labeled("share of "+requests, humanize.Percent)
-	for _, key := range []string{results.MetricP50, results.MetricP99} {
-		metric := results.MetricByKey(key)
-		if latency := stated(metric.Quantile); latency > 0 && hasSamplesFor(h, metric) {
-			c.Callouts = append(c.Callouts, chart.Rule{X: latency, Label: metric.Name + " " + humanize.Latency(latency)})
-		}
-	}
-
-	p90 := quantile(0.9)
-	if all.Failed == 0 { // otherwise the tables' p90 is about other requests than this sentence
-		p90 = stated(0.9)
-	}
-	middle := slices.Compact([]string{humanize.Latency(min(quantile(0.1), p90)), humanize.Latency(p90)})
-	c.Takeaway = fmt.Sprintf("The middle 80%% of %s %s took %s, and the slowest took %s.",
-		humanize.Count(float64(h.Count())), requests, phrase.Join(" to ", middle...), phrase.Slowest(h.MaxNs))
-	c.AddCaption(describeRepetitions(v))
-	if beyond := h.Share(time.Duration(edge(numBins)), math.MaxInt64); beyond > 0 {
-		c.AddCaption(fmt.Sprintf("The chart omits %s that took over %s.",
-			humanize.Count(math.Ceil(beyond*float64(h.Count()))), humanize.Latency(edge(numBins))))
-	}
-	if all.Failed > 0 {
-		c.AddCaption(fmt.Sprintf("It excludes %s that failed.", humanize.Count(float64(all.Failed))))
-	}
-	return c
 }

@@ -275,7 +275,8 @@ func TestTimelineChart(t *testing.T) {
 	c := charts[0]
 	assert.Equal(t, "After node 2, the leader, was killed, the downtime was 300 ms, "+
 		"and 3 requests failed.", c.Takeaway)
-	assert.Equal(t, []string{"downtime: 300 ms", "0.51 s: node 2, the leader, was killed"}, reporttest.LegendTexts(c.Legend))
+	assert.Equal(t, []string{"downtime: 300 ms", "0.51 s: node 2, the leader, was killed"},
+		reporttest.LegendTexts(c.Legend))
 	assert.Contains(t, c.Caption, "peaks at 10k ops/s, off the scale")
 
 	assert.InDelta(t, 2, c.X.At(1), 1e-9)
@@ -294,7 +295,8 @@ func TestTimelineChart(t *testing.T) {
 // Every chart has a title, a sentence and labeled axes, and the page has them before any table.
 func TestChartsFollowTheRules(t *testing.T) {
 	for _, r := range []*report.Report{
-		reporttest.TopologyReport(), reporttest.ChunkSizeReport(), reporttest.CurveReport(), reporttest.StoresReport(), reporttest.LeaderKillReport(), reporttest.ThroughputReport(),
+		reporttest.TopologyReport(), reporttest.ChunkSizeReport(), reporttest.CurveReport(),
+		reporttest.StoresReport(), reporttest.LeaderKillReport(), reporttest.ThroughputReport(),
 	} {
 		charts := slices.Concat(plot.TimelineCharts(r), plot.LeadingCharts(r), plot.TimeSeriesCharts(r.Run, "v01"))
 		for _, section := range slices.Concat(plot.CurveSections(r, false), plot.CurveSections(r, true)) {

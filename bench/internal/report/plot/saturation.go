@@ -13,6 +13,7 @@ import (
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
+	"raftlab/bench/internal/xslices"
 )
 
 // saturationMargin is the fraction of its highest throughput from which a line counts as saturated.
@@ -33,12 +34,12 @@ func (l loadLine) saturationPoint() *answer.VariantSummary {
 	isSaturated := func(v *answer.VariantSummary) bool {
 		return v.Metrics[results.MetricThroughput].Center >= saturationMargin*peak
 	}
-	return l.variants[max(0, slices.IndexFunc(l.variants, isSaturated))]
+	return xslices.Prefer(l.variants, isSaturated)
 }
 
 // loadLines groups the variants by all settings but one, and returns the longest lines first.
 func loadLines(r *report.Report, setting string) []loadLine {
-	others := slices.DeleteFunc(r.VaryingAxes(), func(axis string) bool { return axis == setting })
+	others := xslices.Without(r.VaryingAxes(), setting)
 	load := func(v *answer.VariantSummary) float64 { return v.Variant.Field(setting).Mean() }
 	var lines []loadLine
 	for _, v := range report.WorkingVariants(r) {

@@ -6,12 +6,12 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/answer"
-	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/xslices"
 )
 
 // minGroupVariants is the number of variants from which one result is enough to fill a chart.
@@ -27,57 +27,53 @@ type selection struct {
 }
 
 // selectVariants chooses at most chart.MaxSeries of the variants that have the data for a chart. If
-// there are more, it prefers those that ran under the conditions of the baseline, and among these
-// the baseline, the best, the deciding pair, and then those whose latency differs most. It returns nil
+// there are more, it prefers those that ran under the conditions of the baseline. It returns nil
 // if there are none.
 func selectVariants(r *report.Report, hasData func(*answer.VariantSummary) bool) *selection {
-	all := slices.DeleteFunc(report.WorkingVariants(r), func(v *answer.VariantSummary) bool { return !hasData(v) })
-	if len(all) == 0 {
+	candidates := xslices.Filter(report.WorkingVariants(r), hasData)
+	if len(candidates) == 0 {
 		return nil
 	}
-	reference := referenceVariant(r, all)
+	reference := referenceVariant(r, candidates)
 	result := r.ResultOf(reference.Variant.ID)
-
-	isOutside := func(v *answer.VariantSummary) bool { return r.ResultOf(v.Variant.ID) != result }
-	candidates := all
-	group := slices.DeleteFunc(slices.Clone(all), isOutside)
-	if len(all) > chart.MaxSeries && len(group) >= minGroupVariants {
+	group := xslices.Filter(candidates, func(v *answer.VariantSummary) bool { return r.ResultOf(v.Variant.ID) == result })
+	if len(candidates) > chart.MaxSeries && len(group) >= minGroupVariants {
 		candidates = group
 	}
-	chosen := []*answer.VariantSummary{reference}
-	for _, v := range candidates {
-		if v != reference && (v.Variant.ID == result.Best || result.IsPaired(v.Variant.ID)) {
-			chosen = append(chosen, v)
-		}
+
+	variants := mostTelling(candidates, reference, result)
+	s := &selection{
+		variants:   variants,
+		names:      r.Labels(variants),
+		reference:  slices.Index(variants, reference),
+		conditions: r.SharedLabel(variants...),
 	}
+	if len(variants) < len(candidates) {
+		s.note = fmt.Sprintf("The chart shows %d of %d variants: the baseline, the best, and those whose latency "+
+			"differs most.", len(variants), len(candidates))
+	}
+	return s
+}
+
+// mostTelling returns as many candidates as a chart can show, in their order: the reference, the best variant
+// and the deciding pair of its result, and then those whose latency differs most.
+func mostTelling(
+	candidates []*answer.VariantSummary, reference *answer.VariantSummary, result *answer.Result,
+) []*answer.VariantSummary {
+	chosen := xslices.Filter(candidates, func(v *answer.VariantSummary) bool {
+		return v == reference || v.Variant.ID == result.Best || result.IsPaired(v.Variant.ID)
+	})
 	for len(chosen) < min(len(candidates), chart.MaxSeries) {
 		chosen = append(chosen, mostDifferent(candidates, chosen))
 	}
-
-	s := &selection{}
-	for _, v := range candidates {
-		if !slices.Contains(chosen, v) {
-			continue
-		}
-		if v == reference {
-			s.reference = len(s.variants)
-		}
-		s.variants = append(s.variants, v)
-	}
-	s.names = r.Labels(s.variants)
-	s.conditions = r.SharedLabel(s.variants...)
-	if len(chosen) < len(candidates) {
-		s.note = fmt.Sprintf("The chart shows %d of %d variants: the baseline, the best, and those whose latency "+
-			"differs most.", len(chosen), len(candidates))
-	}
-	return s
+	return xslices.Filter(candidates, func(v *answer.VariantSummary) bool { return slices.Contains(chosen, v) })
 }
 
 // referenceVariant returns the first baseline among the candidates, or else the first of them. If
 // that ran with several numbers of clients, it returns the one that saturates the cluster.
 func referenceVariant(r *report.Report, candidates []*answer.VariantSummary) *answer.VariantSummary {
 	isBaseline := func(v *answer.VariantSummary) bool { return v.Variant.Baseline }
-	first := candidates[max(0, slices.IndexFunc(candidates, isBaseline))]
+	first := xslices.Prefer(candidates, isBaseline)
 	for _, line := range loadLines(r, param.Clients.Name) {
 		saturated := line.saturationPoint()
 		isEligible := slices.Contains(candidates, saturated) && isBaseline(saturated) == isBaseline(first)
@@ -124,22 +120,3 @@ func (s *selection) label(i int) string {
 
 // title appends the shared conditions to the title of a chart.
 func (s *selection) title(title string) string { return phrase.Join(" with ", title, s.conditions) }
-
-// describeLoop says whether variants ran in a closed or an open loop.
-func describeLoop(variants ...*answer.VariantSummary) string {
-	var rates []float64
-	for _, v := range variants {
-		rates = append(rates, v.Variant.Rate())
-	}
-	lo := slices.Min(rates)
-	hi := slices.Max(rates)
-	switch {
-	case hi == 0:
-		return "closed loop"
-	case lo == 0:
-		return "open loop where a rate is set, and otherwise closed loop"
-	case lo == hi:
-		return "open loop at " + humanize.Count(hi) + " ops/s"
-	}
-	return "open loop"
-}

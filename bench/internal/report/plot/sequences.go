@@ -1,8 +1,6 @@
 package plot
 
 import (
-	"slices"
-
 	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report"
@@ -11,6 +9,7 @@ import (
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/report/sequence"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/xslices"
 )
 
 // SequenceSection shows the recorded messages, and says where to see all of them.
@@ -85,8 +84,8 @@ func sequenceVariants(r *report.Report) []*answer.VariantSummary {
 
 // distinguishingSettings names the settings of v that differ from those of other, even if they are defaults.
 func distinguishingSettings(r *report.Report, v, other *answer.VariantSummary) string {
-	axes := slices.DeleteFunc(r.VaryingAxes(), func(axis string) bool {
-		return v.Variant.Params[axis] == other.Variant.Params[axis]
+	axes := xslices.Filter(r.VaryingAxes(), func(axis string) bool {
+		return v.Variant.Params[axis] != other.Variant.Params[axis]
 	})
 	label := v.Variant.Key(axes...).Label()
 	if label == "" { // only the other variant has chosen a value

@@ -9,6 +9,7 @@ import (
 	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/xslices"
 )
 
 // minFsyncScaleNs is the least that the height of a lane stands for, so that noise looks like noise.
@@ -43,7 +44,7 @@ func latencyOverTime(trials []*results.Trial, x chart.Axis) *chart.Chart {
 		phrase.Slowest(peak.MaxNs), peak.OffsetS, peak.OffsetS+worst.Series[1].OffsetS)
 	addActivity(c, worst.Activity)
 	addEvents(c, worst)
-	c.Rules = eventRules(slices.DeleteFunc(slices.Clone(trials), func(t *results.Trial) bool { return t == worst }))
+	c.Rules = eventRules(xslices.Without(trials, worst))
 	if len(trials) > 1 && len(c.Lanes)+len(c.Callouts) > 0 {
 		c.AddCaption(fmt.Sprintf("The lines show all repetitions. The lanes and markers show repetition %d, "+
 			"which had the highest peak.", worst.Repetition))
@@ -58,29 +59,54 @@ func slowestInterval(t *results.Trial) results.Point {
 
 // addActivity gives a chart a lane for each node that has something to show.
 func addActivity(c *chart.Chart, nodes []results.NodeActivity) {
-	nodes = slices.DeleteFunc(slices.Clone(nodes), func(a results.NodeActivity) bool { return len(a.Spans()) == 0 })
-	var slowest results.Span
-	var slowestNode uint64
+	nodes = xslices.Filter(nodes, func(a results.NodeActivity) bool { return len(a.Spans()) > 0 })
 	for _, a := range nodes {
 		c.Lanes = append(c.Lanes, chart.Lane{Label: laneLabel(a.Node)})
-		for _, s := range a.Fsyncs {
-			if s.DurationNs > slowest.DurationNs {
-				slowest, slowestNode = s, a.Node
-			}
-		}
 	}
+	slowest, slowestNode := slowestFsync(nodes)
 	if slowest.DurationNs > 0 {
 		c.Takeaway += fmt.Sprintf(" The slowest fsync took %s, from %.1f s on node %d.",
 			formatSpanDuration(slowest), slowest.OffsetS, slowestNode)
 	}
-	scale := max(minFsyncScaleNs, float64(slowest.DurationNs))
 
-	for _, kind := range []struct {
-		name, key string // in a tooltip, and in the legend if that differs
-		shape     chart.Shape
-		style     chart.Style
-		spans     func(*results.NodeActivity) []results.Span
-	}{
+	fullHeightNs := max(minFsyncScaleNs, float64(slowest.DurationNs))
+	for _, kind := range activityKinds(fullHeightNs) {
+		isShown := false
+		for i := range nodes {
+			for _, s := range kind.spans(&nodes[i]) {
+				isShown = true
+				c.Lanes[i].Marks = append(c.Lanes[i].Marks, kind.mark(s, fullHeightNs))
+			}
+		}
+		if isShown {
+			c.Legend = append(c.Legend, kind.legendKey())
+		}
+	}
+}
+
+// slowestFsync returns the longest fsync of any node, or the zero Span if there was none.
+func slowestFsync(nodes []results.NodeActivity) (slowest results.Span, node uint64) {
+	for _, a := range nodes {
+		for _, s := range a.Fsyncs {
+			if s.DurationNs > slowest.DurationNs {
+				slowest, node = s, a.Node
+			}
+		}
+	}
+	return slowest, node
+}
+
+// activityKind says how a lane shows one of the things that a node does.
+type activityKind struct {
+	name, key string // in a tooltip, and in the legend if that differs
+	shape     chart.Shape
+	style     chart.Style
+	spans     func(*results.NodeActivity) []results.Span
+}
+
+// activityKinds returns the kinds in the order in which they are drawn. An fsync of fullHeightNs fills its lane.
+func activityKinds(fullHeightNs float64) []activityKind {
+	return []activityKind{
 		{
 			name: "not observed", shape: chart.Shade, style: chart.Rest,
 			spans: func(a *results.NodeActivity) []results.Span { return a.Unobserved },
@@ -94,7 +120,7 @@ func addActivity(c *chart.Chart, nodes []results.NodeActivity) {
 			spans: func(a *results.NodeActivity) []results.Span { return a.SnapshotsSent },
 		},
 		{
-			name: "fsync", key: "slowest fsync (full height: " + humanize.Latency(scale) + ")",
+			name: "fsync", key: "slowest fsync (full height: " + humanize.Latency(fullHeightNs) + ")",
 			shape: chart.Column, style: chart.Color(3),
 			spans: func(a *results.NodeActivity) []results.Span { return a.Fsyncs },
 		},
@@ -102,24 +128,21 @@ func addActivity(c *chart.Chart, nodes []results.NodeActivity) {
 			name: "GC pause", key: "garbage collection", shape: chart.Underline, style: chart.Color(5),
 			spans: func(a *results.NodeActivity) []results.Span { return a.GarbageCollections },
 		},
-	} {
-		isShown := false
-		for i := range nodes {
-			for _, s := range kind.spans(&nodes[i]) {
-				isShown = true
-				span := chart.Span{From: s.OffsetS, To: s.EndS(), Height: float64(s.DurationNs) / scale}
-				span.Tooltip = fmt.Sprintf("%.2f s: %s, %s", s.OffsetS, kind.name, formatSpanDuration(s))
-				c.Lanes[i].Marks = append(c.Lanes[i].Marks, chart.Mark{Span: span, Shape: kind.shape, Style: kind.style})
-			}
-		}
-		if isShown {
-			key := chart.Key{Text: cmp.Or(kind.key, kind.name), Sample: chart.Band, Style: kind.style}
-			if kind.shape == chart.Column || kind.shape == chart.Underline {
-				key.Sample = chart.Solid
-			}
-			c.Legend = append(c.Legend, key)
-		}
 	}
+}
+
+func (k activityKind) mark(s results.Span, fullHeightNs float64) chart.Mark {
+	span := chart.Span{From: s.OffsetS, To: s.EndS(), Height: float64(s.DurationNs) / fullHeightNs}
+	span.Tooltip = fmt.Sprintf("%.2f s: %s, %s", s.OffsetS, k.name, formatSpanDuration(s))
+	return chart.Mark{Span: span, Shape: k.shape, Style: k.style}
+}
+
+func (k activityKind) legendKey() chart.Key {
+	key := chart.Key{Text: cmp.Or(k.key, k.name), Sample: chart.Band, Style: k.style}
+	if k.shape == chart.Column || k.shape == chart.Underline {
+		key.Sample = chart.Solid
+	}
+	return key
 }
 
 func laneLabel(node uint64) string {

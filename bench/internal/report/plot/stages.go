@@ -10,6 +10,7 @@ import (
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/xslices"
 )
 
 // stageCharts returns a chart for each path and each subset of the requests whose stages are
@@ -45,8 +46,8 @@ func stageChart(r *report.Report, path stage.Path, subset stage.Subset) *chart.C
 		breakdowns = append(breakdowns, b)
 		longest = max(longest, b.TotalNs)
 	}
-	stages = slices.DeleteFunc(stages, func(st stage.Stage) bool {
-		return !slices.ContainsFunc(breakdowns, func(b *stage.Breakdown) bool { return b.Of(st) > 0 })
+	stages = xslices.Filter(stages, func(st stage.Stage) bool {
+		return slices.ContainsFunc(breakdowns, func(b *stage.Breakdown) bool { return b.Of(st) > 0 })
 	})
 
 	reference := breakdowns[s.reference]

@@ -16,6 +16,7 @@ import (
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
+	"raftlab/bench/internal/xslices"
 )
 
 // TimelinesSection shows how the throughput or the latency changed during typical trials.
@@ -37,8 +38,8 @@ const (
 // the variants with the same schedule it shows the baseline, or else the first. If the run compares
 // the downtime of several variants under a single schedule, each of them gets a timeline.
 func timelineCharts(r *report.Report) []*chart.Chart {
-	variants := slices.DeleteFunc(report.WorkingVariants(r), func(v *answer.VariantSummary) bool {
-		return typicalTrial(r, v) == nil
+	variants := xslices.Filter(report.WorkingVariants(r), func(v *answer.VariantSummary) bool {
+		return typicalTrial(r, v) != nil
 	})
 	var perSchedule []*answer.VariantSummary
 	for _, v := range variants {
@@ -75,9 +76,9 @@ func timelineMetric(r *report.Report, v *answer.VariantSummary) *results.Metric 
 // typicalTrial returns the median by timelineMetric of a variant's valid trials with planned events,
 // or nil if there are none. An average over trials would blur the edges of the downtime.
 func typicalTrial(r *report.Report, v *answer.VariantSummary) *results.Trial {
-	trials := slices.DeleteFunc(r.Run.TrialsOf(v.Variant.ID, results.TrialMeasured), func(t *results.Trial) bool {
+	trials := xslices.Filter(r.Run.TrialsOf(v.Variant.ID, results.TrialMeasured), func(t *results.Trial) bool {
 		hasTimeSeries := len(t.SeriesInWindow()) >= minChartPoints && t.Series[1].OffsetS > 0
-		return t.Outcome != results.OutcomeOK || !hasTimeSeries || !slices.ContainsFunc(t.Events, isPlanned)
+		return t.Outcome == results.OutcomeOK && hasTimeSeries && slices.ContainsFunc(t.Events, isPlanned)
 	})
 	if len(trials) == 0 {
 		return nil
@@ -204,91 +205,4 @@ func describeEffect(t *results.Trial, metric *results.Metric, downtime string) s
 		effect += ", and " + humanize.Plural(int(failed), "request") + " failed"
 	}
 	return fmt.Sprintf("After %s, %s.", t.Events[slices.IndexFunc(t.Events, isPlanned)].Description, effect)
-}
-
-// timeSeriesCharts plots a variant's throughput and latency over the measurement window, with one
-// line per repetition. It returns nil if the trials have no time series.
-func timeSeriesCharts(run *results.Run, variant string) []*chart.Chart {
-	trials := slices.DeleteFunc(run.TrialsOf(variant, results.TrialMeasured), func(t *results.Trial) bool {
-		return len(t.SeriesInWindow()) < minChartPoints
-	})
-	var throughputs []chart.Series
-	window := 0.0
-	for _, t := range trials {
-		window = max(window, run.WindowS(t))
-		throughputs = append(throughputs, newTrialSeries(t).throughput)
-	}
-	if len(throughputs) == 0 {
-		return nil
-	}
-
-	x := chart.Linear(window).Labeled(timeAxisTitle, humanize.Seconds)
-	throughput := lineChart("Throughput over time", x, throughputs, "throughput (ops/s)", humanize.Count)
-	throughput.Rules = eventRules(trials)
-	throughput.Takeaway = describeSpread(throughputs)
-	if len(throughputs) > 1 {
-		throughput.AddCaption("Each line is one repetition. Sloping or scattered lines mean that there was no steady state.")
-	}
-	if latency := latencyOverTime(trials, x); latency != nil {
-		return []*chart.Chart{throughput, latency}
-	}
-	return []*chart.Chart{throughput}
-}
-
-// describeSpread states the lowest and the highest throughput of time series, which must have points.
-func describeSpread(all []chart.Series) string {
-	var values []float64
-	for _, p := range chart.Points(all) {
-		values = append(values, p.Y.Center)
-	}
-	return fmt.Sprintf("Throughput varied between %s ops/s and %s ops/s from one interval to another.",
-		humanize.Count(slices.Min(values)), humanize.Count(slices.Max(values)))
-}
-
-// trialSeries holds the lines of one trial over time.
-type trialSeries struct{ throughput, p50, p99, max chart.Series }
-
-// newTrialSeries converts the time series of a trial, which must have at least two intervals. A
-// percentile is empty if the average interval has too few samples for it. Judging each interval by
-// itself would hide the stalls.
-func newTrialSeries(t *results.Trial) trialSeries {
-	var throughput, p50, p99, highest chart.Series
-	throughput.Style = chart.Color(0)
-	if t.Outcome != results.OutcomeOK {
-		throughput.Style = chart.Faint
-	}
-	p50.Style = throughput.Style
-	p99.Style = chart.Color(1)
-	highest.Style = chart.Color(2)
-
-	window := t.SeriesInWindow()
-	interval := window[1].OffsetS
-	perInterval := t.Operations / uint64(len(window))
-	for i, p := range window {
-		add := func(s *chart.Series, y float64, isAfterGap bool) {
-			s.Points = append(s.Points, chart.Point{
-				X:        p.OffsetS + interval/2,
-				Y:        stats.Estimate{Center: y},
-				AfterGap: isAfterGap,
-			})
-		}
-		add(&throughput, float64(p.Operations)/interval, false)
-		addPercentile := func(s *chart.Series, quantile float64, ns int64) {
-			if hasPercentile(p, quantile) && p.P50Ns > 0 && answer.HasSamplesFor(quantile, perInterval) {
-				add(s, float64(ns), i > 0 && !hasPercentile(window[i-1], quantile))
-			}
-		}
-		addPercentile(&p50, 0.5, p.P50Ns)
-		addPercentile(&p99, 0.99, p.P99Ns)
-		if p.MaxNs > 0 {
-			add(&highest, float64(p.MaxNs), i > 0 && window[i-1].Operations == 0) // an outage has no latency
-		}
-	}
-	return trialSeries{throughput: throughput, p50: p50, p99: p99, max: highest}
-}
-
-// hasPercentile reports whether a quantile of an interval's operations falls on an acknowledged
-// one.
-func hasPercentile(p results.Point, quantile float64) bool {
-	return p.Operations > 0 && float64(p.Operations) >= quantile*float64(p.Operations+p.Errors)
 }

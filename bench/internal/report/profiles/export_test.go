@@ -9,7 +9,10 @@ var (
 	LayerNames            = layerNames
 	LayerStyle            = layerStyle
 	LayersTable           = layersTable
-	MaxFrames             = maxFrames
-	MaxProfileSize        = maxProfileSize
 	ProfileWarnings       = profileWarnings
+)
+
+const (
+	MaxFrames      = maxFrames
+	MaxProfileSize = maxProfileSize
 )

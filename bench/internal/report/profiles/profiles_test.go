@@ -103,7 +103,8 @@ func TestProfileDividesMeasuredCPUTime(t *testing.T) {
 			v := r.Variant(leader.Variant)
 			assert.InEpsilon(t, v.Metrics[metric].Center, leader.CPUNs, 1e-9, metric)
 			assert.InEpsilon(t, leader.CPUNs, leader.Layers[0].CPUNs+leader.Layers[1].CPUNs, 1e-9, metric)
-			assert.Contains(t, strings.Join(profiles.ConcludeProfiles(r), " "), "uses "+tables.MetricCell(v, metric).Text, metric)
+			assert.Contains(t, strings.Join(profiles.ConcludeProfiles(r), " "),
+				"uses "+tables.MetricCell(v, metric).Text, metric)
 		}
 		assert.InEpsilon(t, p.Leaders[1].CPUNs-p.Leaders[0].CPUNs,
 			p.Change.Layers[0].DeltaNs()+p.Change.Layers[1].DeltaNs(), 1e-9, metric)

@@ -8,6 +8,7 @@ import (
 
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/recording"
+	"raftlab/bench/internal/xslices"
 )
 
 // scene is the part of a recording that one panel is about.
@@ -79,7 +80,7 @@ func slowestClass(recs ...*recording.Recording) (class string, ok bool) {
 func typical(rec *recording.Recording, class string) scene {
 	requests := byClass(rec)[class]
 	usual := median(requests)
-	requests = slices.DeleteFunc(requests, func(r recording.Request) bool { return (latency(r) - usual).Abs() > usual/50 })
+	requests = xslices.Filter(requests, func(r recording.Request) bool { return (latency(r) - usual).Abs() <= usual/50 })
 	idealStart := rec.Start + (rec.End-rec.Start)/3
 	return sceneOf(rec, slices.MinFunc(requests, func(a, b recording.Request) int {
 		return cmp.Compare((a.Start - idealStart).Abs(), (b.Start - idealStart).Abs())
@@ -116,8 +117,8 @@ func election(rec *recording.Recording) (s scene, ok bool) {
 			from = f.At
 		}
 	}
-	during := slices.DeleteFunc(slices.Clone(rec.Requests), func(r recording.Request) bool {
-		return r.End < from || r.Start > to
+	during := xslices.Filter(rec.Requests, func(r recording.Request) bool {
+		return r.End >= from && r.Start <= to
 	})
 	if len(during) == 0 {
 		return scene{}, false

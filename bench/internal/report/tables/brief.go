@@ -13,6 +13,7 @@ import (
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
+	"raftlab/bench/internal/xslices"
 )
 
 // BriefSection has the main tables of the brief report, below the conditions.
@@ -66,7 +67,7 @@ const maxConditionColumns = 2
 func variantsTable(r *report.Report, all []answer.Result, abridge bool) (t doc.Table, isComplete bool) {
 	list := newVariantList(r, all)
 	// The number of keys merely follows from the value size.
-	axes := slices.DeleteFunc(r.ConditionAxes(), func(axis string) bool { return axis == param.Keys.Name })
+	axes := xslices.Without(r.ConditionAxes(), param.Keys.Name)
 	saysMoreThanColumns := func(result answer.Result) bool {
 		inColumns := param.Select(result.Conditions, r.Run.Experiment.Axes...).Flags()
 		heading := r.FormatConditions(result.Conditions)
@@ -93,24 +94,7 @@ func fillVariantsTable(
 	// See joinTable for these.
 	columns := slices.DeleteFunc(list.Columns, func(c column) bool { return slices.Contains(joinMetrics, c.Key) })
 
-	headings := []string{columns[0].Name, rangeHeading(r, columns[0].Key)}
-	for _, c := range columns[1:] {
-		if c.Key == deltaKey && slices.ContainsFunc(all, hasIntervals) {
-			c.Name = deltaHeading
-		}
-		headings = append(headings, c.Name)
-	}
-	t = doc.Table{Columns: slices.Concat(
-		doc.TextColumns(axes...), doc.TextColumns("variant"), doc.NumberColumns(headings...),
-	)}
-	ranges := &t.Columns[len(axes)+2]
-	ranges.Priority = doc.Useful
-	if slices.ContainsFunc(all, hasIntervals) {
-		ranges.Priority = doc.Redundant
-	}
-	for _, c := range columns[1:] {
-		t.SetPriority(priorityOf(r, c.Key), c.Name)
-	}
+	t = newVariantsTable(r, all, axes, columns)
 	if hasLimits {
 		t.Columns[len(t.Columns)-1].Numeric = false
 	}
@@ -136,6 +120,29 @@ func fillVariantsTable(
 	}
 	t.DropEmptyColumns()
 	return t, isComplete
+}
+
+// newVariantsTable returns a [variantsTable] without rows. The first of columns is that of the primary metric.
+func newVariantsTable(r *report.Report, all []answer.Result, axes []string, columns []column) doc.Table {
+	headings := []string{columns[0].Name, rangeHeading(r, columns[0].Key)}
+	for _, c := range columns[1:] {
+		if c.Key == deltaKey && slices.ContainsFunc(all, hasIntervals) {
+			c.Name = deltaHeading
+		}
+		headings = append(headings, c.Name)
+	}
+	t := doc.Table{Columns: slices.Concat(
+		doc.TextColumns(axes...), doc.TextColumns("variant"), doc.NumberColumns(headings...),
+	)}
+	ranges := &t.Columns[len(axes)+2]
+	ranges.Priority = doc.Useful
+	if slices.ContainsFunc(all, hasIntervals) {
+		ranges.Priority = doc.Redundant
+	}
+	for _, c := range columns[1:] {
+		t.SetPriority(priorityOf(r, c.Key), c.Name)
+	}
+	return t
 }
 
 // priorityOf returns the priority of a column other than that of the primary metric. The evidence for

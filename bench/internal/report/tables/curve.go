@@ -10,6 +10,7 @@ import (
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/report/plot"
+	"raftlab/bench/internal/xslices"
 )
 
 // CurvesSection has a table for each curve that the brief report shows.
@@ -24,10 +25,10 @@ func CurvesSection(r *report.Report) doc.Section {
 
 // briefCurves returns the curves that the terminal shows, or none if they are too many.
 func briefCurves(r *report.Report) []answer.Curve {
-	curves := slices.DeleteFunc(slices.Clone(r.Summary.Curves), func(c answer.Curve) bool {
+	curves := xslices.Filter(r.Summary.Curves, func(c answer.Curve) bool {
 		// A single point has no shape, and the table of variants can say which limit stopped the others.
-		working := slices.DeleteFunc(r.Summary.VariantsOn(&c), func(v *answer.VariantSummary) bool { return !v.Worked() })
-		return len(working) < 2 || report.IsSideCurve(r, &c)
+		working := xslices.Filter(r.Summary.VariantsOn(&c), func(v *answer.VariantSummary) bool { return v.Worked() })
+		return len(working) >= 2 && !report.IsSideCurve(r, &c)
 	})
 	if len(curves) > report.MaxDetailedResults {
 		return nil
@@ -41,7 +42,7 @@ func briefCurves(r *report.Report) []answer.Curve {
 func isLeftToCurves(r *report.Report, id string) bool {
 	curves := briefCurves(r)
 	isOffCurves := func(id string) bool {
-		return !slices.ContainsFunc(curves, func(c answer.Curve) bool { return c.Point(id) != nil })
+		return xslices.All(curves, func(c answer.Curve) bool { return c.Point(id) == nil })
 	}
 	isNeeded := func(result answer.Result) bool {
 		isReference := result.Baseline == id || result.IsPaired(id)
@@ -82,7 +83,7 @@ func curveTable(r *report.Report, c *answer.Curve) doc.Table {
 		case baseline != "":
 			interval = phrase.Join(" ", delta.Text, delta.Range)
 		}
-		bar := CurveBar(c, &p)
+		bar := curveBar(c, &p)
 		row := []string{c.Field(&p).Cell(), value.PlainText(), bar, cmp.Or(interval, doc.Missing)}
 		for _, metric := range others {
 			row = append(row, columnOf(metric).cell(&v).PlainText())
@@ -93,9 +94,9 @@ func curveTable(r *report.Report, c *answer.Curve) doc.Table {
 	return t
 }
 
-// CurveBar draws a point's value of the primary metric for a table, relative to the highest of its
+// curveBar draws a point's value of the primary metric for a table, relative to the highest of its
 // curve.
-func CurveBar(c *answer.Curve, point *answer.CurvePoint) string {
+func curveBar(c *answer.Curve, point *answer.CurvePoint) string {
 	const maxWidth = 12 // in characters
 	longest := 0.0
 	for _, p := range c.Points {

@@ -1,11 +1,10 @@
 package tables
 
 import (
-	"slices"
-
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/xslices"
 )
 
 // joinMetrics are the rates at which a joining node caught up.
@@ -20,8 +19,8 @@ func joinTable(r *report.Report, maxVariants int) doc.Table {
 
 	variants := 0
 	for _, group := range measuredVariants(r, r.Answer.Results, false).Groups {
-		rows := slices.DeleteFunc(group.Rows, func(row variantRow) bool {
-			return row.Failed || row.Metrics[results.MetricJoinKeys].N == 0
+		rows := xslices.Filter(group.Rows, func(row variantRow) bool {
+			return !row.Failed && row.Metrics[results.MetricJoinKeys].N > 0
 		})
 		for i, row := range rows[:min(len(rows), maxVariants-variants)] {
 			if conditions := r.FormatConditions(row.Conditions); conditions != "" && (i == 0 || group.Title == "") {

@@ -59,23 +59,27 @@ func Operations(r *report.Report, maxVariants int) doc.Table {
 			t.AddRow(cmp.Or(r.FullName(v), "baseline"))
 		}
 		for _, op := range v.Variant.OperationTypes() {
-			throughput := columnOf(op + "-" + results.MetricThroughput).cell(v)
-			downtime := columnOf(results.DowntimeMetric(op)).cell(v)
-			row := []string{op, downtime.PlainText(), throughput.PlainText(), phrase.Count(v.Operations[op].Errors)}
-			for _, percentile := range percentiles {
-				latency := columnOf(op + "-" + percentile + "-latency-ns").cell(v)
-				row = append(row, latency.PlainText())
-			}
-			var delta Cell
-			if c := r.ComparisonOf(v.Variant.ID).ForOperation(op); c != nil && c.HasEvidence() {
-				delta = changeCell(c)
-			}
-			t.AddRow(append(row, delta.Text, delta.Range)...)
+			t.AddRow(operationRow(r, v, op, percentiles)...)
 		}
 	}
 	t.SetPriority(doc.Minor, "max")
 	t.DropEmptyColumns()
 	return t
+}
+
+// operationRow returns the cells of one operation type of a variant in [Operations].
+func operationRow(r *report.Report, v *answer.VariantSummary, op string, percentiles []string) []string {
+	throughput := MetricCell(v, op+"-"+results.MetricThroughput)
+	downtime := MetricCell(v, results.DowntimeMetric(op))
+	row := []string{op, downtime.PlainText(), throughput.PlainText(), phrase.Count(v.Operations[op].Errors)}
+	for _, percentile := range percentiles {
+		row = append(row, MetricCell(v, op+"-"+percentile+"-latency-ns").PlainText())
+	}
+	var delta Cell
+	if c := r.ComparisonOf(v.Variant.ID).ForOperation(op); c != nil && c.HasEvidence() {
+		delta = changeCell(c)
+	}
+	return append(row, delta.Text, delta.Range)
 }
 
 // operationDeltaHeading names the latency by which operation types are compared with the baseline,

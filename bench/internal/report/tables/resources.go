@@ -13,6 +13,7 @@ import (
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/xslices"
 )
 
 // ResourcesSection shows on the page how busy the resources were, and which limits were hit.
@@ -53,7 +54,7 @@ func resourcesBlock(r *report.Report) doc.Block {
 	)
 	columns[1].Priority = doc.Minor
 	return resourcesTable(r, columns, func(v *answer.VariantSummary) []string {
-		busiest := BusiestResource(v)
+		busiest := busiestResource(v)
 		if !onlyCatchUps {
 			busiest += utilizationPeriod(v)
 		}
@@ -90,9 +91,9 @@ func resourcesTable(r *report.Report, columns []doc.Column, cellsOf func(*answer
 	return t
 }
 
-// BusiestResource names the resource of a variant that had the highest utilization, for a table cell:
+// busiestResource names the resource of a variant that had the highest utilization, for a table cell:
 // "link 1→2 98%". It returns "" if none is known.
-func BusiestResource(v *answer.VariantSummary) string {
+func busiestResource(v *answer.VariantSummary) string {
 	if len(v.Utilization) == 0 {
 		return ""
 	}
@@ -130,7 +131,7 @@ func Resources(v *answer.VariantSummary) doc.Properties {
 		{Name: "Longest RPC", Value: longestRPC(v)},
 		{Name: "Limits hit", Value: limitsHit(v)},
 	}
-	items = slices.DeleteFunc(items, func(p doc.Property) bool { return p.Value == "" })
+	items = xslices.Filter(items, func(p doc.Property) bool { return p.Value != "" })
 	return doc.Properties{Layout: doc.Aligned, Items: items}
 }
 

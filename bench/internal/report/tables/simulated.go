@@ -2,7 +2,6 @@ package tables
 
 import (
 	"maps"
-	"slices"
 
 	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/humanize"
@@ -10,6 +9,7 @@ import (
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/xslices"
 	"raftlab/kv/setting"
 )
 
@@ -44,11 +44,11 @@ func simulatedTwins(r *report.Report, v *answer.VariantSummary) []*answer.Varian
 	if v.Variant.IsSimulated() || !v.Worked() {
 		return nil
 	}
-	return slices.DeleteFunc(report.WorkingVariants(r), func(twin *answer.VariantSummary) bool {
-		differs := func(axis string) bool {
-			isShared := axis != param.Topology.Name && setting.NameOf(axis) != param.Cores.Name
-			return isShared && twin.Variant.ValueOf(axis) != v.Variant.ValueOf(axis)
+	return xslices.Filter(report.WorkingVariants(r), func(twin *answer.VariantSummary) bool {
+		agrees := func(axis string) bool {
+			mayDiffer := axis == param.Topology.Name || setting.NameOf(axis) == param.Cores.Name
+			return mayDiffer || twin.Variant.ValueOf(axis) == v.Variant.ValueOf(axis)
 		}
-		return !twin.Variant.IsSimulated() || slices.ContainsFunc(r.Run.Experiment.Axes, differs)
+		return twin.Variant.IsSimulated() && xslices.All(r.Run.Experiment.Axes, agrees)
 	})
 }

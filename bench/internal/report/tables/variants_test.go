@@ -39,6 +39,8 @@ func TestDotPlot(t *testing.T) {
 }
 
 func TestRangeHeading(t *testing.T) {
-	require.Equal(t, "min–max", tables.RangeHeading(reporttest.ThroughputReport(), results.MetricThroughput), "four repetitions")
-	require.Equal(t, phrase.CILabel, tables.RangeHeading(reporttest.SettingsReport(), results.MetricThroughput), "eight repetitions")
+	require.Equal(t, "min–max", tables.RangeHeading(reporttest.ThroughputReport(), results.MetricThroughput),
+		"four repetitions")
+	require.Equal(t, phrase.CILabel, tables.RangeHeading(reporttest.SettingsReport(), results.MetricThroughput),
+		"eight repetitions")
 }

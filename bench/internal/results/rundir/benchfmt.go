@@ -60,7 +60,8 @@ func writeBenchfmtHeader(b *strings.Builder, run *results.Run) {
 	b.WriteString("Unit ops/s better=higher\n")
 	for _, m := range results.Metrics {
 		isKnown := func(t results.Trial) bool { _, known := m.Value(&t); return known }
-		isOptional := m.Key != results.MetricThroughput && m.Key != results.MetricBytesPerSecond && m.Operation() == results.AllOperations
+		isOptional := m.Key != results.MetricThroughput && m.Key != results.MetricBytesPerSecond &&
+			m.Operation() == results.AllOperations
 		if m.HigherIsBetter && isOptional && slices.ContainsFunc(run.Trials, isKnown) {
 			fmt.Fprintf(b, "Unit %s better=higher\n", m.Key)
 		}

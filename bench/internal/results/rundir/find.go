@@ -106,5 +106,6 @@ func Find(root, name string) (string, error) {
 	if wantLatest {
 		return "", results.Usagef("there are no runs in %s yet; use the run command to create one", root)
 	}
-	return "", results.Usagef("run %q not found: it is neither a run directory nor the name or ID of a run in %s", name, root)
+	return "", results.Usagef("run %q not found: it is neither a run directory nor the name or ID of a run in %s",
+		name, root)
 }

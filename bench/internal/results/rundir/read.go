@@ -10,10 +10,15 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"syscall"
 
 	"raftlab/bench/internal/results"
 )
+
+// embeddedStruct matches the name of an embedded struct in the path of a field. encoding/json includes it in its
+// errors, although the file does not have it.
+var embeddedStruct = regexp.MustCompile(`\b[A-Z]\w*\.`)
 
 // Read reads and validates run.json in a run directory. It returns a *UsageError if the file is
 // missing or corrupt, or if its schema is not [results.Schema].
@@ -39,7 +44,7 @@ func Read(dir string) (*results.Run, error) {
 	run := &results.Run{}
 	err = json.Unmarshal(data, run)
 	if typeErr, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		field := cmp.Or(typeErr.Field, "the top-level value")
+		field := cmp.Or(embeddedStruct.ReplaceAllString(typeErr.Field, ""), "the top-level value")
 		return nil, results.Usagef("%s: %s has type %s, not %s", path, field, typeErr.Value, typeErr.Type)
 	}
 	if err != nil {

@@ -68,7 +68,9 @@ func TestReadRunRejectsInvalidFiles(t *testing.T) {
 			want: `group 1: it refers to "v77"`,
 		},
 		"unknown control": {
-			json: encode(func(r *results.Run) { r.Design.Groups[0].Control = &results.Control{Variant: "v77", Original: "v78"} }),
+			json: encode(func(r *results.Run) {
+				r.Design.Groups[0].Control = &results.Control{Variant: "v77", Original: "v78"}
+			}),
 			want: `group 1: its control duplicates the unknown variant "v78"`,
 		},
 		"unknown goal": {

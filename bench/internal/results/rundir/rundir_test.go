@@ -15,7 +15,9 @@ import (
 // sampleRun returns a small run. Its first variant has a valid trial, an invalid trial and a
 // profile trial, and its A/A control has one valid trial.
 func sampleRun() *results.Run {
-	latency := results.Latency{Count: 1000, P50Ns: 100_000, P90Ns: 150_000, P99Ns: 250_000, P999Ns: 400_000, MaxNs: 500_000}
+	latency := results.Latency{
+		Count: 1000, P50Ns: 100_000, P90Ns: 150_000, P99Ns: 250_000, P999Ns: 400_000, MaxNs: 500_000,
+	}
 	trial := func(variant, kind string, repetition int, outcome results.Outcome) results.Trial {
 		return results.Trial{
 			Variant:    variant,
@@ -60,7 +62,10 @@ func sampleRun() *results.Run {
 			},
 		},
 		Design: results.Design{Kind: results.RunComparison, Groups: []results.Group{
-			{Variants: []string{"v01", "v02"}, Baseline: "v01", Goal: results.Goal{Purpose: results.PurposeChoose, Metric: results.MetricThroughput}},
+			{
+				Variants: []string{"v01", "v02"}, Baseline: "v01",
+				Goal: results.Goal{Purpose: results.PurposeChoose, Metric: results.MetricThroughput},
+			},
 		}},
 		Trials: []results.Trial{
 			trial("v01", results.TrialMeasured, 1, results.OutcomeOK),

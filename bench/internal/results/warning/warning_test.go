@@ -18,10 +18,10 @@ import (
 // declaredKinds returns the constants of type Kind by their names.
 func declaredKinds(t *testing.T) map[string]Kind {
 	t.Helper()
-	source, err := os.ReadFile("warningkinds.go")
+	source, err := os.ReadFile("kinds.go")
 	require.NoError(t, err)
 	kinds := map[string]Kind{}
-	for _, match := range regexp.MustCompile(`(\w+) +WarningKind = "(.+)"`).FindAllStringSubmatch(string(source), -1) {
+	for _, match := range regexp.MustCompile(`(\w+) +Kind = "(.+)"`).FindAllStringSubmatch(string(source), -1) {
 		kinds[match[1]] = Kind(match[2])
 	}
 	return kinds
@@ -62,7 +62,7 @@ func TestCallsPassTheValuesOfTheirWording(t *testing.T) {
 		}
 		return true
 	}
-	require.NoError(t, filepath.WalkDir("..", func(path string, _ fs.DirEntry, err error) error {
+	require.NoError(t, filepath.WalkDir("../..", func(path string, _ fs.DirEntry, err error) error {
 		if err != nil || filepath.Ext(path) != ".go" || strings.HasSuffix(path, "_test.go") {
 			return err
 		}
@@ -72,7 +72,7 @@ func TestCallsPassTheValuesOfTheirWording(t *testing.T) {
 		}
 		return err
 	}))
-	assert.Positive(t, calls)
+	assert.Greater(t, calls, len(kinds)/2, "the search has missed most of the code that warns")
 }
 
 // asCallOfNew returns the parts of a node of the form pkg.name.New(args), and otherwise nothing.

@@ -18,7 +18,8 @@ import (
 // Study compares the variants of an experiment with their baselines.
 type Study struct{}
 
-// Analyze implements [study.Study]. If there are too many loads to state one by one, the report leads with their combination.
+// Analyze implements [study.Study]. If there are too many loads to state one by one, the report leads with their
+// combination.
 func (Study) Analyze(run *results.Run) (answer.Summary, answer.Answer) {
 	a := analysis.New(run)
 	answer := judge.Decide(a)

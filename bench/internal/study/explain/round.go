@@ -2,11 +2,11 @@ package explain
 
 import (
 	"context"
-	"slices"
 
 	"raftlab/bench/internal/lab"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study"
+	"raftlab/bench/internal/xslices"
 )
 
 // round is the study of one round of a screening. It gives one trial to each variant that has none.
@@ -17,8 +17,8 @@ func (round) Schedule(runner *study.Runner) study.Schedule {
 	r := newRepetitions(runner)
 	r.NoRecordings = true
 	r.Options.Repetitions = 1
-	batches := slices.DeleteFunc(r.Batches(1), func(b lab.Batch) bool { // a simulated batch has one job
-		return len(runner.Run.TrialsOf(b.Jobs[0].Variant.ID, results.TrialMeasured)) > 0
+	batches := xslices.Filter(r.Batches(1), func(b lab.Batch) bool { // a simulated batch has one job
+		return len(runner.Run.TrialsOf(b.Jobs[0].Variant.ID, results.TrialMeasured)) == 0
 	})
 	return roundSchedule{runner: runner, plan: study.Plan{Options: r.Options, Batches: batches}}
 }

@@ -12,6 +12,7 @@ import (
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 	"raftlab/bench/internal/study"
+	"raftlab/bench/internal/xslices"
 	"raftlab/kv/setting"
 )
 
@@ -70,7 +71,7 @@ func Screen(ctx context.Context, load *study.Runner, execute Executor) (*study.R
 		}
 	}
 	// The gain from more cores would only repeat the assumption of the simulation.
-	attempts = slices.DeleteFunc(attempts, func(a attempt) bool { return a.Name() == param.Cores.Name })
+	attempts = xslices.Filter(attempts, func(a attempt) bool { return a.Name() != param.Cores.Name })
 
 	// Two limits can hide each other even where better hardware helps, so they get a round of their own.
 	for _, roles := range [][]setting.Role{{setting.RoleTuning}, {setting.RoleTuning, setting.RoleHardware}} {
@@ -80,7 +81,7 @@ func Screen(ctx context.Context, load *study.Runner, execute Executor) (*study.R
 		}
 		attempts = append(attempts, combined...)
 	}
-	promising := slices.DeleteFunc(attempts, func(a attempt) bool { return !a.isPromising() })
+	promising := xslices.Filter(attempts, attempt.isPromising)
 	best, rest := shortlist(promising)
 	for _, a := range rest {
 		explanation.Unconfirmed = append(explanation.Unconfirmed, a.Fields.Map())

@@ -8,6 +8,7 @@ import (
 	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
+	"raftlab/bench/internal/xslices"
 )
 
 // Evaluate tests the variants of a run against its MaxRegression. A build passes only if it passes
@@ -34,6 +35,8 @@ func newEvaluator(run *results.Run) *evaluator {
 	return e
 }
 
+// evaluate compares each variant with its baseline, and the geometric mean of all loads with the limit. It returns
+// nil if no variant has a baseline.
 func (e *evaluator) evaluate() *answer.Gate {
 	run := e.analyzer.Run
 	variants := e.variantsWithBaseline()
@@ -77,19 +80,22 @@ func (e *evaluator) evaluate() *answer.Gate {
 			statuses[answer.GateRegression] = true
 		}
 	}
+	g.Status = overallStatus(g, statuses)
+	return g
+}
 
+// overallStatus returns the status of a gate, given those of the rows that count.
+func overallStatus(g *answer.Gate, statuses map[answer.GateStatus]bool) answer.GateStatus {
 	minExcessSlowStarts, _ := g.SlowStarts.ExcessRate()
 	switch {
 	case statuses[answer.GateRegression], len(g.Violations) > 0, minExcessSlowStarts > 0:
-		g.Status = answer.GateRegression
+		return answer.GateRegression
 	case len(statuses) == 0:
-		g.Status = answer.GateNotCompared
+		return answer.GateNotCompared
 	case statuses[answer.GateInconclusive]:
-		g.Status = answer.GateInconclusive
-	default:
-		g.Status = answer.GatePassed
+		return answer.GateInconclusive
 	}
-	return g
+	return answer.GatePassed
 }
 
 // baselineOf returns the samples of a variant's baseline, or nil if it has none or is one itself.
@@ -102,8 +108,8 @@ func (e *evaluator) baselineOf(v *results.Variant) *analysis.Samples {
 
 // variantsWithBaseline returns the measured variants that have a baseline.
 func (e *evaluator) variantsWithBaseline() []*results.Variant {
-	return slices.DeleteFunc(e.analyzer.Run.MeasuredVariants(), func(v *results.Variant) bool {
-		return e.baselineOf(v) == nil
+	return xslices.Filter(e.analyzer.Run.MeasuredVariants(), func(v *results.Variant) bool {
+		return e.baselineOf(v) != nil
 	})
 }
 
@@ -144,17 +150,23 @@ func (e *evaluator) evaluateRow(v, baseline *analysis.Samples, metric string) an
 	shared, changed := v.Variant.SplitKey(&baseline.Variant, e.analyzer.Run.Experiment.Axes)
 	row.Load = shared.Flags()
 	row.Name = changed.Flags()
-	percentileFailed := v.PercentileFailed(metric)
-	baselinePercentileFailed := baseline.PercentileFailed(metric)
-	if !percentileFailed || !baselinePercentileFailed {
+	if !v.PercentileFailed(metric) || !baseline.PercentileFailed(metric) {
 		e.applyLimit(&row, v.Values(metric), baseline.Values(metric))
 		e.applyWarning(&row, v, baseline)
 	}
+	e.applyFailures(&row, v, baseline)
+	if row.Problem == nil {
+		row.Problem = measurementProblem(&row, v, baseline)
+	}
+	return row
+}
 
+// applyFailures overrides the status of a row, and sets its problem, if either side has failed in a way that counts.
+func (e *evaluator) applyFailures(row *answer.GateRow, v, baseline *analysis.Samples) {
 	// A small slowdown may be acceptable, but failures that the baseline doesn't have are not. A
 	// single trial can fail by chance, though, because processes start slowly on a busy machine.
 	failsRepeatedly := v.UnusableTrials >= baseline.UnusableTrials+results.MaxConsecutiveFailures
-	op := results.MetricByKey(metric).Operation()
+	op := results.MetricByKey(row.Metric).Operation()
 	extraErrors := stats.PairedDifference(
 		analysis.ErrorRates(e.analyzer.Run, v.Variant.ID, op, failsRepeatedly),
 		analysis.ErrorRates(e.analyzer.Run, baseline.Variant.ID, op, failsRepeatedly),
@@ -175,16 +187,22 @@ func (e *evaluator) evaluateRow(v, baseline *analysis.Samples, metric string) an
 	case v.Limit != nil && baseline.Limit == nil && row.Status != answer.GateRegression: // even one stall must not pass
 		row.Status = answer.GateInconclusive
 		row.Problem = v.LimitProblem()
-	case percentileFailed:
-		row.Problem = &answer.Problem{Kind: answer.ProblemPercentileFailed}
-	case baselinePercentileFailed:
-		row.Problem = &answer.Problem{Kind: answer.ProblemBaselinePercentileFailed}
-	case row.Warning != nil:
-		row.Problem = &answer.Problem{Kind: answer.ProblemNotComparable}
-	case row.Ratio.N < stats.MinRepetitions:
-		row.Problem = &answer.Problem{Kind: answer.ProblemTooFewRepetitions}
 	}
-	return row
+}
+
+// measurementProblem returns what keeps the metric of a row from being compared, or nil.
+func measurementProblem(row *answer.GateRow, v, baseline *analysis.Samples) *answer.Problem {
+	switch {
+	case v.PercentileFailed(row.Metric):
+		return &answer.Problem{Kind: answer.ProblemPercentileFailed}
+	case baseline.PercentileFailed(row.Metric):
+		return &answer.Problem{Kind: answer.ProblemBaselinePercentileFailed}
+	case row.Warning != nil:
+		return &answer.Problem{Kind: answer.ProblemNotComparable}
+	case row.Ratio.N < stats.MinRepetitions:
+		return &answer.Problem{Kind: answer.ProblemTooFewRepetitions}
+	}
+	return nil
 }
 
 // applyLimit sets a row's ratio and status. The row passes once a one-sided confidence bound rules
@@ -272,11 +290,14 @@ func countSlowStarts(metric string, values, baseline []float64) stats.OutlierCou
 	return stats.CountOutliers(baseline, values)
 }
 
+// acceptableSlowStarts is the share of additional slow starts that a gate always accepts.
+const acceptableSlowStarts = 0.1
+
 // checkSlowStarts fails a row whose variant has significantly more slow starts than the baseline.
 // It also keeps a row from passing while the excess may be too large. Acceptable is one start in
 // ten or, if that is more, as many starts at half speed as add up to MaxRegression.
 func checkSlowStarts(g *answer.Gate, row *answer.GateRow, starts stats.OutlierCounts) {
-	acceptable := max(0.1, 2*g.MaxRegression)
+	acceptable := max(acceptableSlowStarts, 2*g.MaxRegression)
 	minExcess, maxExcess := starts.ExcessRate()
 	noOutliers := stats.OutlierCounts{Repetitions: starts.Repetitions}
 	_, resolution := noOutliers.ExcessRate()

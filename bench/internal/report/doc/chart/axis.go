@@ -6,6 +6,8 @@ import (
 	"strconv"
 
 	"github.com/aclements/go-moremath/scale"
+
+	"raftlab/bench/internal/xslices"
 )
 
 // Axis is a range of values with its ticks. Get one from [Linear], [Binary], [Log], [Fit] or
@@ -81,7 +83,7 @@ func Log(lo, hi float64) Axis {
 	return Axis{
 		scale:  &scale.Log{Min: lo, Max: hi, Base: 10, Clamp: true},
 		round:  round[first : last+1],
-		powers: slices.DeleteFunc(powers, func(x float64) bool { return x < lo || x > hi }),
+		powers: xslices.Filter(powers, func(x float64) bool { return x >= lo && x <= hi }),
 	}
 }
 

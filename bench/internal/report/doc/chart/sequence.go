@@ -123,34 +123,3 @@ func (s *Sequence) draw(panelWidth float64) *drawnSequence {
 	}
 	return d
 }
-
-// addSequence draws a diagram with its legend, and returns its bottom edge.
-func (s *sheet) addSequence(sequence *Sequence) float64 {
-	const headingHeight, rowHeight, keyGap = 42.0, 19.0, 20.0
-	pitch := (imageWidth - imageMargin) / float64(len(sequence.Panels))
-	s.Sequence = sequence.draw(pitch - imageMargin)
-	bottom := 0.0
-	for i, p := range s.Sequence.Drawn {
-		p.X, p.Y = imageMargin+float64(i)*pitch, s.Height+headingHeight
-		s.addText("heading", p.X, p.Y-rowHeight-2, p.Title)
-		s.addText("", p.X, p.Y-4, p.Subtitle)
-		y := p.Y + p.Height
-		for _, note := range p.Notes {
-			y += lineHeight
-			s.addText("footer", p.X+panelLeft, y-4, note)
-		}
-		bottom = max(bottom, y)
-	}
-	x, y := imageMargin, bottom+rowHeight
-	for i := range s.Sequence.Keys {
-		key := &s.Sequence.Keys[i]
-		width := keyWidth + barTextGap + imageTextWidth(key.Text)
-		if x+width > imageWidth-imageMargin {
-			x, y = imageMargin, y+rowHeight
-		}
-		key.X, key.Y = snap(x), y
-		s.addText("", x+keyWidth+barTextGap, y+4, key.Text)
-		x += width + keyGap
-	}
-	return y + rowHeight/2
-}

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+
+	"raftlab/bench/internal/xslices"
 )
 
 // The limits of a panel, which keep it readable and small.
@@ -71,7 +73,7 @@ func thinOut(strokes []stroke, limit int, maxDistance float64) []stroke {
 		g.merged = mergeWithin(g.all, g.distance)
 		total += len(g.merged)
 		g.distance *= 1.2
-		open = slices.DeleteFunc(open, func(g *group) bool { return g.distance > maxDistance })
+		open = xslices.Filter(open, func(g *group) bool { return g.distance <= maxDistance })
 	}
 	var merged []stroke
 	for _, g := range groups {

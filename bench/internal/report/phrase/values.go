@@ -1,10 +1,8 @@
 package phrase
 
 import (
-	"cmp"
 	"fmt"
 
-	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/param"
 )
@@ -28,18 +26,4 @@ func ValueSizes(config map[string]string) string {
 		return "the values have " + large
 	}
 	return fmt.Sprintf("%.6g%% of the values have %s, and %.6g%% have %s", 100*(1-ratio), small, 100*ratio, large)
-}
-
-// OrBaseline returns a variant's name for use in a sentence. Only a baseline can have none.
-func OrBaseline(name string) string { return cmp.Or(name, answer.TheBaseline) }
-
-// BaselineLabel is the label of a baseline that has only the usual settings.
-const BaselineLabel = "baseline"
-
-// InSentence adapts a label for use after a preposition.
-func InSentence(label string) string {
-	if label == BaselineLabel {
-		return answer.TheBaseline
-	}
-	return label
 }

@@ -1,0 +1,28 @@
+package judge
+
+import (
+	"slices"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/answer"
+)
+
+// findRemedy returns the value of [answer.Result.Remedy] for a result that has its pair. If the group's baseline has
+// failed, any variant will do that is reliable and not beaten, although it may not be known as the best.
+func (j *judge) findRemedy(r *answer.Result) string {
+	if r.Baseline == j.group.Baseline {
+		if r.Avoids(r.Baseline) && !r.Avoids(r.Pair.Variant) && r.Pair.ClearGain() != nil {
+			return r.Pair.Variant
+		}
+		return ""
+	}
+	unbeaten := answer.VariantsOf(r.UndecidedFor(
+		answer.ReasonImprecise, answer.ReasonRivalUnknown, answer.ReasonTradeOff, answer.ReasonNotComparable))
+	for _, id := range append([]string{r.Best}, r.Variants()...) {
+		isContestant := r.Recommends(id) || slices.Contains(unbeaten, id)
+		if isContestant && analysis.CheckReliable(j.Samples(id)) == nil {
+			return id
+		}
+	}
+	return ""
+}

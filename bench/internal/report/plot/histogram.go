@@ -1,0 +1,132 @@
+package plot
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"raftlab/bench/internal/answer"
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/doc/chart"
+	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/results"
+)
+
+// maxBins is the largest number of bins in a histogram, and minBinCount their smallest mean count.
+const (
+	maxBins     = 48
+	minBinCount = 10
+)
+
+// histogramChart returns the latency histogram of the baseline, or nil if no variant has a histogram.
+func histogramChart(r *report.Report) *chart.Chart {
+	l := selectLatencies(r)
+	if l == nil {
+		return nil
+	}
+	return histogramChartOf(r, l.variants[l.reference], l.histograms[l.reference], l.requests)
+}
+
+// Histogram plots the latency of all requests of a variant. It returns nil if they are too few, or
+// if the variant is overloaded.
+func Histogram(r *report.Report, v *answer.VariantSummary) *chart.Chart {
+	if !hasDistribution(v) {
+		return nil
+	}
+	return histogramChartOf(r, v, v.Latency, "requests")
+}
+
+// histogramChartOf plots a variant's histogram up to at least its p99. requests names what it counts.
+func histogramChartOf(
+	r *report.Report, v *answer.VariantSummary, all *results.Histogram, requests string,
+) *chart.Chart {
+	d := distribution{variant: v, all: all, succeeded: &results.Histogram{MaxNs: all.MaxNs, Buckets: all.Buckets}}
+	x, numBins := d.axis()
+	bins, highest := d.bins(x, numBins)
+	c := &chart.Chart{
+		Title:    phrase.Join(" with ", "Latency histogram", phrase.InSentence(r.TitleOf(v))),
+		Takeaway: d.describeMiddle(requests),
+		X:        x.Labeled("latency", humanize.Latency[float64]),
+		Y:        chart.Linear(highest).Labeled("share of "+requests, humanize.Percent),
+		Bins:     bins,
+		Callouts: d.callouts(),
+	}
+	c.AddCaption(describeRepetitions(v))
+	if beyond := d.succeeded.Share(time.Duration(x.At(1)), math.MaxInt64); beyond > 0 {
+		c.AddCaption(fmt.Sprintf("The chart omits %s that took over %s.",
+			humanize.Count(math.Ceil(beyond*float64(d.succeeded.Count()))), humanize.Latency(x.At(1))))
+	}
+	if all.Failed > 0 {
+		c.AddCaption(fmt.Sprintf("It excludes %s that failed.", humanize.Count(float64(all.Failed))))
+	}
+	return c
+}
+
+// distribution holds the latencies that a histogram chart shows.
+type distribution struct {
+	variant   *answer.VariantSummary
+	all       *results.Histogram
+	succeeded *results.Histogram // without the failed requests, which have no latency
+}
+
+// quantile returns a quantile of the successful requests, in nanoseconds. It is positive, as a log axis requires.
+func (d distribution) quantile(q float64) float64 { return max(1, float64(d.succeeded.Quantile(q))) }
+
+// stated returns a quantile as the tables state it, or 0 if it falls among the failed requests.
+func (d distribution) stated(q float64) float64 {
+	if latency := statedPercentile(d.variant, d.all, q); latency < float64(results.FailedLatencyNs) {
+		return max(1, latency)
+	}
+	return 0
+}
+
+// axis returns the latency axis, and the number of bins into which it is divided.
+func (d distribution) axis() (x chart.Axis, numBins int) {
+	numBins = int(min(maxBins, max(maxBins/4, d.succeeded.Count()/minBinCount)))
+	if d.quantile(0.99) > maxLinearTail*d.quantile(0.5) {
+		x = chart.Log(d.quantile(0), d.quantile(1)+1)
+		x.WidestLabel = "500 ms"
+		return x, numBins
+	}
+	x = chart.Linear(max(d.quantile(0.99), d.stated(0.99)))
+	return x, numBins - numBins%x.Steps() // so that the ticks fall on the edges of bins
+}
+
+// bins returns the bins that are not empty, and the largest share of the requests in any of them.
+func (d distribution) bins(x chart.Axis, numBins int) (bins []chart.Span, highest float64) {
+	edge := func(i int) float64 { return x.At(float64(i) / float64(numBins)) }
+	for i := range numBins {
+		from, to := edge(i), edge(i+1)
+		if share := d.succeeded.Share(time.Duration(from), time.Duration(to)); share > 0 {
+			tooltip := fmt.Sprintf("%s to %s: %s", humanize.Latency(from), humanize.Latency(to), humanize.Percent(share))
+			bins = append(bins, chart.Span{From: from, To: to, Height: share, Tooltip: tooltip})
+			highest = max(highest, share)
+		}
+	}
+	return bins, highest
+}
+
+// callouts marks p50 and p99, if there are enough samples for them.
+func (d distribution) callouts() []chart.Rule {
+	var rules []chart.Rule
+	for _, key := range []string{results.MetricP50, results.MetricP99} {
+		metric := results.MetricByKey(key)
+		if latency := d.stated(metric.Quantile); latency > 0 && hasSamplesFor(d.succeeded, metric) {
+			rules = append(rules, chart.Rule{X: latency, Label: metric.Name + " " + humanize.Latency(latency)})
+		}
+	}
+	return rules
+}
+
+// describeMiddle states the range from p10 to p90, and the maximum.
+func (d distribution) describeMiddle(requests string) string {
+	p90 := d.quantile(0.9)
+	if d.all.Failed == 0 { // otherwise the tables' p90 is about other requests than this sentence
+		p90 = d.stated(0.9)
+	}
+	middle := slices.Compact([]string{humanize.Latency(min(d.quantile(0.1), p90)), humanize.Latency(p90)})
+	return fmt.Sprintf("The middle 80%% of %s %s took %s, and the slowest took %s.",
+		humanize.Count(float64(d.succeeded.Count())), requests, phrase.Join(" to ", middle...), phrase.Slowest(d.all.MaxNs))
+}

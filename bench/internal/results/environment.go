@@ -1,0 +1,28 @@
+package results
+
+// Unavailable is the value of an Environment field that this machine does not provide.
+const Unavailable = "unavailable"
+
+// Environment describes the machine and the build of a run. Unknown strings are Unavailable.
+type Environment struct {
+	// Version and ServerVersion are the versions of raftbench and of ServerBin, such as 0.1.0. They are
+	// empty if a build did not report one.
+	Version       string `json:"version,omitempty"`
+	ServerVersion string `json:"server_version,omitempty"`
+
+	Commit      string `json:"commit"`             // commit from which raftbench was built
+	Dirty       string `json:"dirty"`              // uncommitted changes: true, false or unknown
+	ServerBin   string `json:"server_bin"`         // path or container image of raftkv
+	ServerInfo  string `json:"server_info"`        // build of ServerBin
+	Go          string `json:"go"`                 // Go version
+	OS          string `json:"os"`                 // GOOS
+	Arch        string `json:"arch"`               // GOARCH
+	CPU         string `json:"cpu"`                // processor model
+	Cores       int    `json:"cores"`              // cores that a process may use
+	Machines    int    `json:"machines,omitempty"` // number of such machines; 0 for a local run
+	GOMAXPROCS  int    `json:"gomaxprocs"`         // of the load generator
+	MemoryBytes uint64 `json:"memory_bytes"`       // memory of the machine
+	Kernel      string `json:"kernel"`             // kernel release
+	Governor    string `json:"governor"`           // CPU frequency governor
+	Race        bool   `json:"race"`               // whether the race detector was enabled
+}
