@@ -22,8 +22,8 @@
 //	├── Combined          all results as one, for a run with several loads
 //	└── Gate              the outcome of --max-regression
 //
-// A [Comparison] without a ratio has a [Problem] or a warning that says why. The methods of these types only
-// select and order what is already there.
+// A [Comparison] without a ratio has a [Problem] or a warning that says why. The methods of these types estimate
+// nothing. They select and order what is already there, and leave out changes within [stats.EquivalenceMargin].
 //
 // results.json is these values together with the report's wording of them, so renaming a JSON field changes its
 // schema.

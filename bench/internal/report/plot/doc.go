@@ -1,11 +1,15 @@
 // Package plot builds the charts of a report. It chooses their data and words their titles and captions, and
 // package chart draws them.
 //
-//	latency.go      percentiles and histograms
+//	latency.go      latency by percentile
+//	histogram.go    the latency histogram
 //	stages.go       where the time of a request goes
 //	saturation.go   latency against throughput, as the load rises
 //	curve.go        a metric against an ordered setting, such as the chunk size
-//	timeline.go     throughput and latency over time, with the events
+//	sweep.go        a metric against the load
+//	timeline.go     throughput and latency around the events
+//	timeseries.go   throughput and latency over time, for each trial
+//	spikes.go       latency over time, beside what the nodes were doing
 //	lag.go          how far the followers were behind
 //	sequences.go    the messages of the deciding pair
 //

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"raftlab/bench/internal/xslices"
+
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
@@ -46,6 +48,16 @@ var importClaims = []struct {
 		claim:     "some parts of a report have no run to look at",
 		packages:  []string{"report/phrase", "report/sequence"},
 		forbidden: []string{"report"},
+	},
+	{
+		claim:     "the choice of the requests in a diagram depends only on the recordings",
+		packages:  []string{"report/sequence"},
+		forbidden: []string{"answer/...", "results/..."},
+	},
+	{
+		claim:     "the summary of the CPU profiles reads none itself",
+		packages:  []string{"analysis/cputime"},
+		forbidden: []string{"analysis/cpuprofile"},
 	},
 	{
 		claim:      "a document knows nothing about runs",
@@ -148,8 +160,21 @@ func TestImportsFollowThePackageComments(t *testing.T) {
 var sourceClaims = []struct {
 	claim   string
 	pattern string
+	within  []string // the packages that the claim is about, or nil for all
 	allowed []string
+	except  string // a match that is harmless
 }{
+	{
+		claim:   "what presents an answer calls no estimator",
+		pattern: `\bstats\.[A-Z]\w*\(`,
+		within:  []string{"answer/...", "overview", "report/...", "resultspage/...", "view"},
+		except:  "stats.UpperMedian(", // of the lengths of the trials
+	},
+	{
+		claim:   "phrases have no run to look at",
+		pattern: `results\.(Run|Trial)\b`,
+		within:  []string{"report/phrase"},
+	},
 	{
 		claim:   "only the design groups variants",
 		pattern: `results\.(Design|Group)\{`,
@@ -157,8 +182,9 @@ var sourceClaims = []struct {
 	},
 	{
 		claim:   "only the judge gives advice and chooses the deciding pair",
-		pattern: `answer\.Judgment\{|\.(Advice|Judgment|Pair|Best|Remedy) = `,
-		allowed: []string{"judge", "report/export"}, // JSON omits a Best that is no advice
+		pattern: `answer\.Judgment\{|\.(Advice|Judgment|Pair|Remedy) = |\.Best = \S+`,
+		allowed: []string{"judge"},
+		except:  `.Best = ""`, // JSON omits a Best that is no advice
 	},
 	{
 		claim:   "only the plan and the choice of the study depend on the kind of a run",
@@ -188,10 +214,12 @@ func TestSourcesFollowThePackageComments(t *testing.T) {
 		pattern := regexp.MustCompile(c.pattern)
 		isUsed := len(c.allowed) == 0
 		for name, source := range sources {
-			if matches(c.allowed, path.Dir(name)) {
-				isUsed = isUsed || pattern.Match(source)
-			} else {
-				assert.Empty(t, string(pattern.Find(source)), "%s, but see %s", c.claim, name)
+			found := xslices.Without(pattern.FindAllString(string(source), -1), c.except)
+			switch pkg := path.Dir(name); {
+			case matches(c.allowed, pkg):
+				isUsed = isUsed || len(found) > 0
+			case c.within == nil || matches(c.within, pkg):
+				assert.Empty(t, found, "%s, but see %s", c.claim, name)
 			}
 		}
 		assert.True(t, isUsed, "%s: the pattern is out of date", c.claim)
