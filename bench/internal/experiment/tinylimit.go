@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/warning"
 )
@@ -25,7 +26,7 @@ func (m *Matrix) warnOfTinyLimits() {
 	for _, key := range slices.Sorted(maps.Keys(tiny)) {
 		if limit, ok := results.LookupByteLimit(key); ok && len(tiny[key]) == 1 {
 			m.Warnings.Add(warning.TinyLimit.New(
-				"setting", key, "value", tiny[key][0], "effect", limit.Effect, "remedy", limit.Remedy))
+				"setting", param.NewField(key, tiny[key][0]).Flag(), "effect", limit.Effect, "remedy", limit.Remedy))
 		}
 	}
 }

@@ -85,10 +85,11 @@ func (f Field) Flag() string {
 	if f.Name == "" {
 		return f.Value
 	}
-	return f.Name + "=" + f.flagValue()
+	return f.Name + "=" + f.FlagValue()
 }
 
-func (f Field) flagValue() string {
+// FlagValue returns the part of [Field.Flag] after the equals sign.
+func (f Field) FlagValue() string {
 	value := f.Value
 	switch {
 	case f.isByteCount():

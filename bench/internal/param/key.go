@@ -85,4 +85,4 @@ func OnlySetting(keys []Key) string {
 }
 
 // Values is like [Key.Flags], but omits the names of the settings.
-func (k Key) Values() string { return k.join(Field.flagValue, " ") }
+func (k Key) Values() string { return k.join(Field.FlagValue, " ") }

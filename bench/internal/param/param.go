@@ -1,7 +1,8 @@
 // Package param reads and names the settings that a run has recorded.
 //
 // run.json holds each value as the text that a flag would take. This package is the only one that turns
-// that text back into a value, and the only one that turns settings into the name of a variant or a group.
+// that text back into a value, and the only one that turns settings into the name of a variant or a group for a
+// reader. File names and the lines for benchstat follow rules of their own.
 //
 // # Reading a setting
 //
@@ -21,7 +22,7 @@
 // caller selects them. The key then prints in one of three styles:
 //
 //	Flags     storage=wal link-delay=1ms clients=8    tables, advice and warnings
-//	Label     storage=wal, link-delay=1ms, 8 clients  legends and titles of charts
+//	Label     storage=wal, link-delay=1ms, 8 clients  charts, and rows that stand without their group
 //	Sentence  storage=wal, 2 ms RTT, 8 clients        the conditions under which a conclusion holds
 //
 // Code that needs a part of a name takes it from the key, and never from the text.

@@ -67,9 +67,9 @@ func describeTooSmall(r *report.Report, u *answer.Unexercised) string {
 	slices.SortFunc(fields, func(a, b param.Field) int { return cmp.Compare(a.Mean(), b.Mean()) })
 	var values []string
 	for _, f := range slices.Compact(fields) {
-		values = append(values, f.Value)
+		values = append(values, f.FlagValue())
 	}
-	return fmt.Sprintf("Every write exceeds %s=%s (in bytes), so %s. %s.",
+	return fmt.Sprintf("Every write exceeds %s=%s, so %s. %s.",
 		u.Setting, humanize.List(values), limit.Effect, phrase.Capitalize(limit.Remedy))
 }
 

@@ -81,7 +81,7 @@ func resourcesTable(r *report.Report, columns []doc.Column, cellsOf func(*answer
 				title = ""
 			}
 			name := row.Name
-			if group.Title == "" {
+			if row.needsConditions(&group) {
 				name = r.Label(v)
 			}
 			t.AddRow(append([]string{name}, cells...)...)

@@ -93,7 +93,7 @@ func expandableTable(r *report.Report, list variantList) doc.ExpandableTable {
 			switch {
 			case v.Variant.Role != results.RoleMeasured:
 				row.Name = r.FullName(v.VariantSummary)
-			case group.Title == "":
+			case v.needsConditions(&group) || row.Name == "":
 				row.Name = cmp.Or(r.Label(v.VariantSummary), r.FullName(v.VariantSummary))
 			}
 			if v.IsBaseline && (rows.Title != "" || rows.Axis != "") {
@@ -151,6 +151,12 @@ func newVariantList(r *report.Report, all []answer.Result) variantList {
 		}
 	}
 	return list
+}
+
+// needsConditions reports whether a row has conditions that the title of its group does not give. A table without
+// columns for them then names the row by its label.
+func (row *variantRow) needsConditions(group *variantGroup) bool {
+	return group.Title == "" && len(row.Conditions) > 0
 }
 
 // measuredVariants lists the variants of some results, with a group for each. Variants that are compared

@@ -11,6 +11,7 @@ import (
 	"raftlab/bench/internal/report/tables"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/testsupport/reporttest"
+	"raftlab/bench/internal/testsupport/runtest"
 )
 
 // A comparison of settings gets a dot plot, with the best variant first and one axis per group.
@@ -43,4 +44,18 @@ func TestRangeHeading(t *testing.T) {
 		"four repetitions")
 	require.Equal(t, phrase.CILabel, tables.RangeHeading(reporttest.SettingsReport(), results.MetricThroughput),
 		"eight repetitions")
+}
+
+func TestTablesNameAVariantByItsFlags(t *testing.T) {
+	run := runtest.Settings()
+	run.Variants[1].Params["codec"] = "proto"
+	r := reporttest.NewReport(run)
+	for i := range r.Summary.Variants {
+		r.Summary.Variants[i].Utilization = results.Utilizations{
+			{Resource: results.Resource{Kind: results.ResourceCPU}, Busy: 0.5},
+		}
+	}
+	html := reporttest.RenderHTML(t, r)
+	assert.Contains(t, html, `<summary>batching=none codec=proto`, "the table of variants")
+	assert.Contains(t, html, `<th scope="row">batching=none codec=proto</th>`, "the table of resources")
 }

@@ -264,7 +264,7 @@ var wordings = []wording{
 	},
 	{
 		kind:   TinyLimit,
-		fact:   "every write exceeds {{.setting}}={{.value}} (in bytes), so {{.effect}}",
+		fact:   "every write exceeds {{.setting}}, so {{.effect}}",
 		remedy: "{{.remedy}}",
 	},
 	{

@@ -99,12 +99,12 @@ func TestNoAdviceOnUnexercisedSettings(t *testing.T) {
 		},
 		{
 			name: "bytes for a count", source: "vary: {batch-size: [1, 16, 64]}", counters: cut,
-			want: `^Every write exceeds batch-size=1, 16 and 64 \(in bytes\), so batching is off\. Use batch-count `,
+			want: `^Every write exceeds batch-size=1B, 16B and 64B, so batching is off\. Use batch-count `,
 		},
 		{name: "bytes without a queue", source: "vary: {batch-size@1: [1, 16]}", want: "^Every write exceeds batch-size@1="},
 		{
 			name: "bytes beside a real size", source: "vary: {batch-size: [1, 16, 1MiB]}", counters: cut,
-			slow: "batch-size=1 batch-size=16", want: "batch-size=1MiB.* Every write exceeds batch-size=1 and 16 ",
+			slow: "batch-size=1 batch-size=16", want: "batch-size=1MiB.* Every write exceeds batch-size=1B and 16B,",
 		},
 		{name: "tiny appends", source: "vary: {append-size: [1, 64]}", counters: cut, want: "^Every .* has one entry"},
 		{
