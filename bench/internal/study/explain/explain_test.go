@@ -174,18 +174,18 @@ func TestWhatIsTried(t *testing.T) {
 	const guarantees = " storage sync read tls nodes tick election-ticks failure-detector"
 	for _, tt := range testutil.FewIfShort(t, []struct {
 		system system
-		tried  string // names of variants
+		tried  string // names of variants, separated by commas
 		left   string // names of settings
 	}{
 		{
 			system: system{settings: "storage: wal, op: mixed, tls: on", reached: "reads elections_won lease_reads"},
-			tried:  "batching=adaptive peer-transport=unary raft-loop=serial calls=batched clients=128 cores=4",
+			tried:  "batching=adaptive, peer-transport=unary, raft-loop=serial, calls=batched, clients=128, cores=4",
 			left:   "chunking compression inflight-messages link-delay link-bandwidth",
 		},
 		{system: system{settings: "op: get, rate: 100"}, left: "batching raft-loop clients"},
 		{system: system{settings: "batching: none"}, tried: "batching=greedy"},
-		{system: system{settings: "batching: linger", reached: "linger_reached"}, tried: "linger=250µs linger=4ms"},
-		{system: system{settings: "value-size: 256KiB"}, tried: "chunking=paced/chunk-size=32KiB"},
+		{system: system{settings: "batching: linger", reached: "linger_reached"}, tried: "linger=250µs, linger=4ms"},
+		{system: system{settings: "value-size: 256KiB"}, tried: "chunking=paced chunk-size=32KiB"},
 		{system: system{settings: "value-size: 4MiB"}, tried: "clients=4"},
 		{system: system{settings: "value-compressibility: 0.5"}, tried: "compression=zstd"},
 		{system: system{settings: "compression: gzip"}, tried: "compression=none"},
@@ -195,7 +195,7 @@ func TestWhatIsTried(t *testing.T) {
 			system: system{
 				settings: "inflight-messages: 2, grpc-window: 128KiB", reached: "inflight_messages_reached client_window_reached",
 			},
-			tried: "inflight-messages=1 inflight-messages=8 grpc-window=64KiB grpc-window=512KiB",
+			tried: "inflight-messages=1, inflight-messages=8, grpc-window=64KiB, grpc-window=512KiB",
 		},
 	}) {
 		_, jobs := tt.system.explain(t)
@@ -207,7 +207,9 @@ func TestWhatIsTried(t *testing.T) {
 				assert.Equal(t, jobs[0].Variant.Config[name], j.Variant.Config[name], "%s of %s", name, j.Variant.Name)
 			}
 		}
-		assert.Subset(t, names, strings.Fields(tt.tried), tt.system.settings)
+		if tt.tried != "" {
+			assert.Subset(t, names, strings.Split(tt.tried, ", "), tt.system.settings)
+		}
 	}
 }
 
