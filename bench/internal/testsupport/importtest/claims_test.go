@@ -10,10 +10,10 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/bench/internal/xslices"
-
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/xslices"
 )
 
 // The package comments say who knows what. This file enforces each such claim. Packages are named by their
