@@ -39,7 +39,7 @@ func TestFailover(t *testing.T) {
 	retry(t, func(try *attempt) {
 		dir := newRunPath(t)
 		code, _, stderr := raftbench(t.Context(), "run", file, "--verify", "--out", dir, useBuiltServer())
-		require.Contains(t, stderr, "skipped events=kill follower at 500ms; restart killed at 1500ms storage=memory: "+
+		require.Contains(t, stderr, `skipped events="kill follower at 500ms; restart killed at 1500ms" storage=memory: `+
 			"restarting a node requires storage=wal")
 		// Whether an open loop keeps up with its schedule depends on the machine.
 		assert.Contains(try, []int{exitDone, exitInvalid}, code, stderr)
