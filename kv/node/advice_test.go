@@ -81,7 +81,7 @@ func TestAdaptiveBatchingGivesPromptClientsOneFsync(t *testing.T) {
 	base.forNeighbors(t, func(t *testing.T, l adviceLoad) {
 		results := virtualLoad{
 			settings: fmt.Sprintf("storage=wal disk-delay=%v batching=adaptive", l.delay),
-			flows:    []flow{{op: putOp(l.valueSize), clients: l.clients}},
+			flows:    []flow{{op: putOp(l.valueSize), clients: l.clients, stagger: l.delay}},
 			warmup:   25 * l.delay, // the leader first has to observe the load
 			duration: 4 * l.delay,
 		}.run(t)

@@ -212,7 +212,7 @@ func batchingCases() []arithmeticCase {
 func adaptiveBatchingCases() []arithmeticCase {
 	const lateness = diskFsync / 4
 	adaptive := slowDisk + "batching=adaptive "
-	closed := flow{op: putOp(256), clients: 8}
+	closed := flow{op: putOp(256), clients: 8, stagger: diskFsync}
 	// The clients return one after the other, as they do if the CPU is busy.
 	late := flow{clients: 8, op: func(ctx context.Context, cl *client.Client, n uint64) error {
 		time.Sleep(lateness * time.Duration(n%8) / 7)
@@ -223,7 +223,7 @@ func adaptiveBatchingCases() []arithmeticCase {
 		// All clients share each fsync, which starts when the last of them has returned.
 		singleFlow("closed loop", adaptive, closed, oneFsync),
 		singleFlow("late clients", adaptive, late, wantThroughput(8, lateness+diskFsync)),
-		singleFlow("forwarded", adaptive, flow{op: putOp(256), clients: 8, node: 2}, oneFsync),
+		singleFlow("forwarded", adaptive, flow{op: putOp(256), clients: 8, stagger: diskFsync, node: 2}, oneFsync),
 		// Nothing is delayed in an open loop, or without a WAL.
 		singleFlow("open loop", adaptive, flow{op: putOp(256), rate: 500}, wantLatency(50, diskFsync/2+diskFsync)),
 		singleFlow("long link", longLink+"batching=adaptive", late, wantThroughput(8, lateness/2+linkRoundTrip)),

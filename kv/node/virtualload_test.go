@@ -43,6 +43,9 @@ type flow struct {
 	clients int
 	pause   time.Duration // before each operation of a client; does not count as its latency
 	rate    float64       // mean number of arrivals per second, which form a Poisson process
+	// stagger spreads the first operations of the clients over a time. Clients that start together can stay in
+	// step for a random time, in which batching=adaptive sees no reason to wait and learns nothing.
+	stagger time.Duration
 }
 
 // operation sends one request. It must be safe for concurrent use. n is unique within a flow.
@@ -149,6 +152,7 @@ func (f flow) run(t *testing.T, cl *client.Client, w *loadWindow, seed uint64) f
 	var senders sync.WaitGroup
 	for i := range uint64(f.clients) {
 		senders.Go(func() {
+			time.Sleep(f.stagger * time.Duration(i) / time.Duration(f.clients))
 			for n := i; !w.isDone(); n += uint64(f.clients) {
 				time.Sleep(f.pause)
 				if !send(n) {
