@@ -10,7 +10,7 @@
 // # How a group is judged
 //
 //  1. Variants that cannot handle the load have failed, and the others are compared with the baseline (group.go).
-//  2. Of variants that the load cannot tell apart, only the first takes part (twins.go).
+//  2. Of variants that the load cannot tell apart, only the first is judged (twins.go).
 //  3. Each remaining variant is compared with each other one. It is to be avoided if another clearly beats it and
 //     it is ahead in nothing, and to be used if no other can be better by more than [stats.EquivalenceMargin].
 //     All others stay undecided, with a reason (advise.go, contest.go).
