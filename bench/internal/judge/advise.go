@@ -122,7 +122,10 @@ func (j *judge) hidesCost(v, w *analysis.Samples) bool {
 	conditions := xslices.Filter(info.Axes, func(axis string) bool {
 		return param.IsWorkload(axis) && v.Variant.Params[axis] != "" && w.Variant.Params[axis] != ""
 	})
-	return len(results.ChangedAxes(slices.Concat(guarantees, conditions), &v.Variant, &w.Variant)) > 0
+	changes := results.ChangedAxes(slices.Concat(guarantees, conditions), &v.Variant, &w.Variant)
+	return slices.ContainsFunc(changes, func(axis string) bool {
+		return v.Variant.Field(axis).Guarantee() != w.Variant.Field(axis).Guarantee()
+	})
 }
 
 // kindOfAdvice returns the kind of a result whose rows have their advice. "Keep" is for a baseline that the

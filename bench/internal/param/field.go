@@ -161,3 +161,12 @@ func (f Field) isByteCount() bool {
 	isNumber := f.Value != "" && strings.Trim(f.Value, "0123456789") == ""
 	return isNumber && strings.HasSuffix(setting.NameOf(f.Name), "-size")
 }
+
+// Guarantee returns the field that stands for all values of a setting that promise the same as f. A read from a
+// follower is as linearizable as one from the leader.
+func (f Field) Guarantee() Field {
+	if f == ReadFollower {
+		return ReadLinearizable
+	}
+	return f
+}
