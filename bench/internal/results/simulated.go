@@ -123,6 +123,12 @@ func (v *Variant) IsOptimistic(t *Trial, m *Metric) bool {
 			usage = t.CatchUpUsage.Utilization
 		}
 	}
+	return v.IsLimitedBySimulatedCPU(usage)
+}
+
+// IsLimitedBySimulatedCPU reports whether some utilization of the variant has a simulated node that is saturated, or
+// that keeps more cores busy than a real node can use.
+func (v *Variant) IsLimitedBySimulatedCPU(usage Utilizations) bool {
 	return slices.ContainsFunc(usage.Of(ResourceNodeCPU), func(cpu Utilization) bool {
 		return cpu.IsSaturated() || cpu.Busy*param.Cores.OfNode(v.Config, cpu.Node) > maxUsableCores
 	})

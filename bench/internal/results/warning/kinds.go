@@ -9,6 +9,7 @@ const (
 	LatentStall         Kind = "latent-stall"
 	Censored            Kind = "censored"
 	CoordinatedOmission Kind = "coordinated-omission"
+	OptimisticRate      Kind = "optimistic-rate"
 	FewSamples          Kind = "few-samples"
 	InvalidTrials       Kind = "invalid-trials"
 	Lag                 Kind = "lag"
@@ -68,7 +69,7 @@ const (
 )
 
 // wording holds the texts of one kind of warning, as templates over [Warning.Values]. The functions
-// delta and bounds format the ratio in [Warning.Estimate], and fact repeats the fact.
+// delta, bounds and ci format the ratio in [Warning.Estimate], and fact repeats the fact.
 type wording struct {
 	kind   Kind
 	fact   string // what happened
@@ -93,7 +94,7 @@ var wordings = []wording{
 	},
 	{
 		kind: ControlFar,
-		fact: "two identical clusters (the A/A control) differ too much for a verdict (95% CI {{bounds}})",
+		fact: "two identical clusters (the A/A control) differ too much for a verdict{{ci}}",
 	},
 	{kind: LatentStall, fact: "{{.variant}} can stall too, as soon as a follower falls behind"},
 	{kind: Censored, fact: "{{.metric}} with {{.variant}} is {{.value}}, which is only a lower bound"},
@@ -101,6 +102,10 @@ var wordings = []wording{
 		kind:   CoordinatedOmission,
 		fact:   "{{.metric}} was measured in a closed loop, which hides stalls (coordinated omission)",
 		remedy: "measure latency at a fixed rate, such as --rate {{.rate}}",
+	},
+	{
+		kind: OptimisticRate,
+		fact: "a real node may not sustain {{.rate}}, which took nearly all of the simulated CPU",
 	},
 	{
 		kind:   FewSamples,
@@ -225,20 +230,20 @@ var wordings = []wording{
 	// The analysis finds these signs of noise.
 	{
 		kind: ControlDiffers,
-		fact: "A/A control differs from its baseline {{.baseline}} by {{delta}} (95% CI {{bounds}}), which " +
+		fact: "A/A control differs from its baseline {{.baseline}} by {{delta}}{{ci}}, which " +
 			"happens by chance in 1 of {{.runs}} runs",
 		remedy: "raise --repetitions",
-		brief:  "identical clusters differ (A/A control): {{bounds}}; try --repetitions {{.repetitions}}",
+		brief:  "identical clusters differ (A/A control): {{or bounds delta}}; try --repetitions {{.repetitions}}",
 	},
 	{
 		kind:   ControlInconclusive,
-		fact:   "A/A control is inconclusive (95% CI {{bounds}})",
+		fact:   "A/A control is inconclusive{{ci}}",
 		remedy: "raise --repetitions or use a quieter machine",
 		brief:  "noisy A/A control (two identical clusters): {{bounds}}; try --repetitions {{.repetitions}}",
 	},
 	{
 		kind:   Drift,
-		fact:   "no steady state: speed changed by {{delta}} (95% CI {{bounds}}) in the second half of the trials",
+		fact:   "no steady state: speed changed by {{delta}}{{ci}} in the second half of the trials",
 		remedy: "try {{.flag}} {{.length}}",
 		brief:  "speed changed by {{delta}} within the trials; try {{.flag}} {{.length}}",
 	},

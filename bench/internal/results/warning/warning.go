@@ -117,12 +117,18 @@ func (w Warning) withSubject(text string) string {
 // expand executes one of the templates of a wording.
 func (w Warning) expand(text string) string {
 	e := w.Estimate
+	bounds := humanize.DeltaBounds(e.Center, e.Lo, e.Hi)
+	var ci string
+	if bounds != "" {
+		ci = " (95% CI " + bounds + ")"
+	}
 	t := template.New("").Option("missingkey=zero").Funcs(template.FuncMap{
 		"kind":    func() Kind { return w.Kind },
 		"fact":    w.Fact,
 		"seconds": func() string { return humanize.Seconds(e.Center) },
 		"delta":   func() string { return humanize.Delta(e.Center) },
-		"bounds":  func() string { return humanize.DeltaBounds(e.Center, e.Lo, e.Hi) },
+		"bounds":  func() string { return bounds },
+		"ci":      func() string { return ci },
 	})
 	var out strings.Builder
 	if err := template.Must(t.Parse(text)).Execute(&out, w.Values); err != nil {
