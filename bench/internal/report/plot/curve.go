@@ -13,7 +13,6 @@ import (
 	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/xslices"
 )
 
 // curveLine is a curve with the name that sets it apart from the others in its chart.
@@ -153,7 +152,7 @@ func (c curveLine) series(metric *results.Metric, style chart.Style) chart.Serie
 func curveChart(metric *results.Metric, lines ...curveLine) *chart.Chart {
 	out := &chart.Chart{Title: phrase.Capitalize(metric.Title)}
 	all := &answer.Curve{Setting: lines[0].Setting}
-	widestSpread := 0.0
+	hasLine := false
 	for i, l := range lines {
 		s := l.series(metric, chart.Color(i))
 		if len(s.Points) == 0 {
@@ -164,15 +163,9 @@ func curveChart(metric *results.Metric, lines ...curveLine) *chart.Chart {
 		if l.name != "" {
 			out.Legend = append(out.Legend, chart.Key{Text: l.name, Style: s.Style})
 		}
-		// The takeaway is about the line on which the setting matters most.
-		byY := func(a, b chart.Point) int { return cmp.Compare(a.Y.Center, b.Y.Center) }
-		spread := slices.MaxFunc(s.Points, byY).Y.Center / slices.MinFunc(s.Points, byY).Y.Center
-		if len(s.Points) > 1 && spread > widestSpread {
-			widestSpread = spread
-			out.Takeaway = withCondition(l.name, describeExtremes(l.Curve, metric))
-		}
+		hasLine = hasLine || len(s.Points) > 1
 	}
-	if widestSpread == 0 {
+	if !hasLine {
 		return nil
 	}
 
@@ -214,30 +207,6 @@ func curveYAxis(all []chart.Series, metric *results.Metric) chart.Axis {
 		return chart.Binary(hi)
 	}
 	return chart.Linear(hi)
-}
-
-// describeExtremes says where one metric of a curve is lowest and highest.
-func describeExtremes(c *answer.Curve, metric *results.Metric) string {
-	points := xslices.Filter(c.Points, func(p answer.CurvePoint) bool {
-		return PlottedValue(&p, metric.Key) > 0
-	})
-	slices.SortStableFunc(points, func(a, b answer.CurvePoint) int {
-		return cmp.Compare(a.Metrics[metric.Key].Center, b.Metrics[metric.Key].Center)
-	})
-	lowest := points[0]
-	highest := points[len(points)-1]
-	value := phrase.WithUnit(metric, lowest.Metrics[metric.Key])
-	if value == phrase.WithUnit(metric, highest.Metrics[metric.Key]) {
-		return fmt.Sprintf("%s is %s at every value of %s.", metric.Quantity, value, c.Setting)
-	}
-	describe := func(p answer.CurvePoint) string {
-		return phrase.WithUnit(metric, p.Metrics[metric.Key]) + " at " + c.Field(&p).Flag()
-	}
-	text := fmt.Sprintf("%s ranges from %s to %s", metric.Quantity, describe(lowest), describe(highest))
-	if low := lowest.Metrics[metric.Key]; low.Hi > low.Lo && low.Hi >= highest.Metrics[metric.Key].Lo {
-		text += ", but their intervals overlap"
-	}
-	return text + "."
 }
 
 // CurveAxis returns the x axis of a curve. It is logarithmic if the values grow by

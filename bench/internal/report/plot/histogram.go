@@ -3,7 +3,6 @@ package plot
 import (
 	"fmt"
 	"math"
-	"slices"
 	"time"
 
 	"raftlab/bench/internal/answer"
@@ -47,7 +46,6 @@ func histogramChartOf(
 	bins, highest := d.bins(x, numBins)
 	c := &chart.Chart{
 		Title:    phrase.Join(" with ", "Latency histogram", phrase.InSentence(r.TitleOf(v))),
-		Takeaway: d.describeMiddle(requests),
 		X:        x.Labeled("latency", humanize.Latency[float64]),
 		Y:        chart.Linear(highest).Labeled("share of "+requests, humanize.Percent),
 		Bins:     bins,
@@ -118,15 +116,4 @@ func (d distribution) callouts() []chart.Rule {
 		}
 	}
 	return rules
-}
-
-// describeMiddle states the range from p10 to p90, and the maximum.
-func (d distribution) describeMiddle(requests string) string {
-	p90 := d.quantile(0.9)
-	if d.all.Failed == 0 { // otherwise the tables' p90 is about other requests than this sentence
-		p90 = d.stated(0.9)
-	}
-	middle := slices.Compact([]string{humanize.Latency(min(d.quantile(0.1), p90)), humanize.Latency(p90)})
-	return fmt.Sprintf("The middle 80%% of %s %s took %s, and the slowest took %s.",
-		humanize.Count(float64(d.succeeded.Count())), requests, phrase.Join(" to ", middle...), phrase.Slowest(d.all.MaxNs))
 }

@@ -63,32 +63,27 @@ func mostLaggingTrial(run *results.Run, variant string) *results.Trial {
 		return nil
 	}
 	return slices.MaxFunc(trials, func(a, b *results.Trial) int {
-		_, peakA := peakLag(a)
-		_, peakB := peakLag(b)
-		return cmp.Compare(peakA, peakB)
+		return cmp.Compare(peakLag(a), peakLag(b))
 	})
 }
 
-// peakLag returns the highest lag of a trial in nanoseconds, and the node that had it.
-func peakLag(t *results.Trial) (node uint64, ns float64) {
+// peakLag returns the highest lag of a trial in nanoseconds.
+func peakLag(t *results.Trial) float64 {
+	peak := 0.0
 	for _, follower := range t.FollowerLags {
 		for _, seconds := range follower.LagsS {
-			if 1e9*seconds > ns {
-				node = follower.Node
-				ns = 1e9 * seconds
-			}
+			peak = max(peak, 1e9*seconds)
 		}
 	}
-	return node, ns
+	return peak
 }
 
 // lagChart plots the lag of each follower in a trial.
 func lagChart(t *results.Trial) *chart.Chart {
-	node, peak := peakLag(t)
+	peak := peakLag(t)
 	c := &chart.Chart{
-		Title:    "Follower lag over time",
-		Takeaway: fmt.Sprintf("Node %d was up to %s behind the leader.", node, humanize.Latency(peak)),
-		Y:        chart.Linear(max(peak, minLagAxisNs)).Labeled("lag", humanize.Latency[float64]),
+		Title: "Follower lag over time",
+		Y:     chart.Linear(max(peak, minLagAxisNs)).Labeled("lag", humanize.Latency[float64]),
 	}
 	if peak == 0 {
 		c.Takeaway = "No follower was measurably behind the leader."

@@ -25,7 +25,7 @@ func TestLagIsCharted(t *testing.T) {
 		}
 		all.Analyze(r)
 		page := reporttest.RenderHTML(t, r)
-		assert.Contains(t, page, "Node 3 was up to 2 s behind the leader.")
+		assert.Equal(t, 1, strings.Count(page, "<h3>Follower lag over time"))
 		assert.Equal(t, fallsBehind, strings.Contains(page, `id="lag"`))
 		assert.Equal(t, fallsBehind, strings.Contains(reporttest.RenderText(t, r), "behind"))
 	}

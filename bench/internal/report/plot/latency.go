@@ -1,10 +1,8 @@
 package plot
 
 import (
-	"cmp"
 	"fmt"
 	"math"
-	"slices"
 	"strconv"
 
 	"raftlab/bench/internal/answer"
@@ -14,7 +12,6 @@ import (
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
-	"raftlab/bench/internal/xslices"
 )
 
 const (
@@ -102,7 +99,7 @@ func percentileChart(r *report.Report) *chart.Chart {
 	}
 	c := &chart.Chart{
 		Title:    l.title("Latency by percentile"),
-		Takeaway: l.describeTails(),
+		Takeaway: l.describeFailures(),
 		X:        x,
 		Y:        y.Labeled("latency", humanize.Latency[float64]),
 	}
@@ -174,35 +171,15 @@ func statedPercentile(v *answer.VariantSummary, h *results.Histogram, quantile f
 	return float64(h.Quantile(quantile))
 }
 
-// describeTails compares the variants at p99, or at p90 if some variant has too few
-// samples for that.
-func (l *latencies) describeTails() string {
-	var metric *results.Metric
-	for _, key := range []string{results.MetricP99, "p90-latency-ns"} {
-		metric = results.MetricByKey(key)
-		if xslices.All(l.histograms, func(h *results.Histogram) bool { return hasSamplesFor(h, metric) }) {
-			break
+// describeFailures says why a line ends before p99, if that is because of failed requests.
+func (l *latencies) describeFailures() string {
+	p99 := results.MetricByKey(results.MetricP99)
+	for i, h := range l.histograms {
+		if results.IsFailedLatency(p99.Key, statedPercentile(l.variants[i], h, p99.Quantile)) {
+			failed := float64(h.Failed) / float64(h.Count()+h.Failed)
+			return withCondition(l.names[i], fmt.Sprintf("%s of the %s failed, so there is no %s.",
+				humanize.Percent(failed), l.requests, p99.Name))
 		}
 	}
-	tailOf := func(h *results.Histogram) float64 {
-		return statedPercentile(l.variants[slices.Index(l.histograms, h)], h, metric.Quantile)
-	}
-	byTail := func(a, b *results.Histogram) int { return cmp.Compare(tailOf(a), tailOf(b)) }
-	lowest := slices.MinFunc(l.histograms, byTail)
-	highest := slices.MaxFunc(l.histograms, byTail)
-	nameOf := func(h *results.Histogram) string { return phrase.InSentence(l.names[slices.Index(l.histograms, h)]) }
-
-	switch {
-	case results.IsFailedLatency(metric.Key, tailOf(highest)):
-		failed := float64(highest.Failed) / float64(highest.Count()+highest.Failed)
-		return withCondition(nameOf(highest), fmt.Sprintf("%s of the %s failed, so there is no %s.",
-			humanize.Percent(failed), l.requests, metric.Name))
-	case len(l.histograms) == 1:
-		return fmt.Sprintf("%s is %s, and the slowest of the successful %s took %s.",
-			metric.Name, humanize.Latency(tailOf(highest)), l.requests, phrase.Slowest(highest.MaxNs))
-	case humanize.Latency(tailOf(lowest)) == humanize.Latency(tailOf(highest)):
-		return fmt.Sprintf("%s is %s with each of these variants.", metric.Name, humanize.Latency(tailOf(highest)))
-	}
-	return fmt.Sprintf("%s ranges from %s with %s to %s with %s.", metric.Name,
-		humanize.Latency(tailOf(lowest)), nameOf(lowest), humanize.Latency(tailOf(highest)), nameOf(highest))
+	return ""
 }

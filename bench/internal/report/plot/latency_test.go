@@ -75,7 +75,7 @@ func TestPercentileChart(t *testing.T) {
 	assert.InDelta(t, 10e6, c.Y.At(1), 1)
 	assert.Equal(t, []string{"codec=c0 (baseline)", "codec=c1"}, reporttest.LegendTexts(c.Legend))
 	assert.NotEqual(t, c.Series[0].Style, c.Series[1].Style)
-	assert.Equal(t, "p99 ranges from 3.96 ms with codec=c0 to 8.91 ms with codec=c1.", c.Takeaway)
+	assert.Empty(t, c.Takeaway, "the lines say it all")
 	assert.Contains(t, c.Caption, "Closed loop")
 
 	p90 := c.Series[0].Points[plot.StepsPerNine]
@@ -137,7 +137,9 @@ func TestLatencyChartsFollowTheMetricsOperationType(t *testing.T) {
 		trial.Response["get"] = percentilesOf(trial.Histograms["get"])
 	}
 	reporttest.Replan(r)
-	assert.Equal(t, "p99 is 990 µs, and the slowest of the successful gets took 1 ms.", plot.PercentileChart(r).Takeaway)
+	c := plot.PercentileChart(r)
+	assert.Contains(t, c.X.Title, "percentile of gets")
+	assert.Equal(t, "99%: 990 µs", c.Series[0].Points[2*plot.StepsPerNine].Tooltip)
 }
 
 func TestSelectionKeepsBaselineAndOutliers(t *testing.T) {
@@ -148,25 +150,11 @@ func TestSelectionKeepsBaselineAndOutliers(t *testing.T) {
 	assert.Contains(t, c.Caption, "6 of 9 variants")
 }
 
-// Simulated latencies can agree in all the digits that are printed.
-func TestEqualLatenciesAreNotARange(t *testing.T) {
-	run := uniformReport(time.Millisecond, time.Millisecond).Run
-	for i := range run.Trials {
-		h := load.NewHistogram()
-		h.Record(105*time.Millisecond, 2500)
-		setHistogram(&run.Trials[i], results.NewHistogram(h, 0))
-	}
-	r := reporttest.NewReport(run)
-	assert.Equal(t, "p99 is 105 ms with each of these variants.", plot.PercentileChart(r).Takeaway)
-	assert.Contains(t, plot.HistogramChart(r).Takeaway, "requests took 105 ms, and the slowest")
-}
-
 func TestHistogramChart(t *testing.T) {
 	c := plot.HistogramChart(uniformReport(4*time.Millisecond, 9*time.Millisecond))
 	require.NotNil(t, c)
 	assert.Equal(t, "Latency histogram with codec=c0", c.Title)
 	assert.InDelta(t, 4e6, c.X.At(1), 1)
-	assert.Regexp(t, `^The middle 80% of 10k requests took 40\d µs to 3.6 ms, and the slowest took 4 ms`, c.Takeaway)
 
 	require.Len(t, c.Bins, plot.MaxBins)
 	for _, bin := range c.Bins {
@@ -205,7 +193,6 @@ func TestSaturationChart(t *testing.T) {
 
 	c := plot.Saturation(r, results.MetricP99)
 	require.NotNil(t, c)
-	assert.Regexp(t, `^Going from clients=16 to 256 takes throughput from \S+ ops/s to 41k ops/s and p99`, c.Takeaway)
 	points := chart.Points(c.Series)
 	require.Len(t, points, 3)
 	for i, clients := range []string{"1", "16", "256"} {
@@ -239,10 +226,10 @@ func TestStageChart(t *testing.T) {
 	setStages(0.5e6, 2.5e6)
 	charts := plot.StageCharts(r)
 	require.Len(t, charts, 2)
-	assert.Contains(t, charts[1].Takeaway,
-		"The slowest 1% of writes take 40 ms on average, and 62% of that is spent waiting for a batch.")
+	assert.Contains(t, charts[1].Title, "slowest 1% of writes")
+	assert.Equal(t, "40 ms", charts[1].Bars[0].Text)
 	c := charts[0]
-	assert.Contains(t, c.Takeaway, "A write takes 4 ms on average, and 62% of that is spent waiting for the disk.")
+	assert.Equal(t, "4 ms", c.Bars[0].Text)
 	var segments []string
 	for _, s := range c.Bars[0].Segments {
 		segments = append(segments, fmt.Sprint(s.Name, " ", s.Length/1e6))
@@ -305,7 +292,7 @@ func TestChartsFollowTheRules(t *testing.T) {
 		for _, c := range charts {
 			name := r.Run.Experiment.Name + ": " + c.Title
 			assert.NotContains(t, []string{c.Title, c.X.Title, c.Y.Title}, "", name)
-			assert.Regexp(t, `\d.*\.$`, c.Takeaway, name)
+			assert.Regexp(t, `^$|^After `, c.Takeaway, "%s: only a timeline has more to say than its picture", name)
 			assert.NotContains(t, c.Takeaway, ". ", "%s: one sentence", name)
 			assert.True(t, c.Y.At(0) == 0 || c.Y.IsLog(), name)
 		}
@@ -329,10 +316,8 @@ func TestChartsStateThePercentilesOfTheTables(t *testing.T) {
 		histogram := plot.HistogramChart(r)
 		assert.Equal(t, "p50 "+cell(results.MetricP50), histogram.Callouts[0].Label)
 		assert.Equal(t, "p99 "+cell(results.MetricP99), histogram.Callouts[1].Label)
-		assert.Contains(t, histogram.Takeaway, " to "+cell("p90-latency-ns"))
 
 		lines := plot.PercentileChart(r)
-		assert.Contains(t, lines.Takeaway, "from "+cell(results.MetricP99))
 		for i, metric := range []string{"p90-latency-ns", results.MetricP99, results.MetricP999} {
 			marker := lines.Series[0].Points[(i+1)*plot.StepsPerNine]
 			assert.Contains(t, marker.Tooltip, "%: "+cell(metric))

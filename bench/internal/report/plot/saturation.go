@@ -102,10 +102,9 @@ func plotSaturation(r *report.Report, setting string, allLines []loadLine, laten
 	}
 
 	c := &chart.Chart{
-		Title:    phrase.Join(" with ", "Throughput and "+latency.Quantity+" by "+setting, r.SharedLabel(variants...)),
-		Takeaway: withCondition(all[0].Name, describeSaturation(lines[0], setting, throughput, latency)),
-		X:        saturationAxis(lines, throughput),
-		Y:        saturationAxis(lines, latency),
+		Title: phrase.Join(" with ", "Throughput and "+latency.Quantity+" by "+setting, r.SharedLabel(variants...)),
+		X:     saturationAxis(lines, throughput),
+		Y:     saturationAxis(lines, latency),
 	}
 	c.X.WidestLabel = "500k "
 	c.AddSeries(all...)
@@ -159,21 +158,4 @@ func saturationAxis(lines []loadLine, metric *results.Metric) chart.Axis {
 		a = chart.Log(lo, hi)
 	}
 	return a.Labeled(axisTitle(metric), phrase.Formatter(metric))
-}
-
-// describeSaturation says what more load does to a line: from the point at which it saturates, if it
-// does so without being overloaded, and otherwise from its first point.
-func describeSaturation(l loadLine, setting string, throughput, latency *results.Metric) string {
-	from := l.saturationPoint()
-	last := l.variants[len(l.variants)-1]
-	if from == last || from.Overloaded {
-		from = l.variants[0]
-	}
-	change := func(metric *results.Metric) string {
-		return "from " + phrase.WithUnit(metric, from.Metrics[metric.Key]) + " to " +
-			phrase.WithUnit(metric, last.Metrics[metric.Key])
-	}
-	return fmt.Sprintf("going from %s to %s takes throughput %s and %s %s.",
-		from.Variant.Field(setting).Flag(), last.Variant.ValueOf(setting),
-		change(throughput), latency.Name, change(latency))
 }

@@ -7,7 +7,6 @@ import (
 
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report/doc/chart"
-	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/xslices"
 )
@@ -39,9 +38,6 @@ func latencyOverTime(trials []*results.Trial, x chart.Axis) *chart.Chart {
 	worst := slices.MaxFunc(trials, func(a, b *results.Trial) int {
 		return cmp.Compare(slowestInterval(a).MaxNs, slowestInterval(b).MaxNs)
 	})
-	peak := slowestInterval(worst)
-	c.Takeaway = fmt.Sprintf("The peak latency was %s, between %.1f s and %.1f s.",
-		phrase.Slowest(peak.MaxNs), peak.OffsetS, peak.OffsetS+worst.Series[1].OffsetS)
 	addActivity(c, worst.Activity)
 	addEvents(c, worst)
 	c.Rules = eventRules(xslices.Without(trials, worst))
@@ -65,7 +61,7 @@ func addActivity(c *chart.Chart, nodes []results.NodeActivity) {
 	}
 	slowest, slowestNode := slowestFsync(nodes)
 	if slowest.DurationNs > 0 {
-		c.Takeaway += fmt.Sprintf(" The slowest fsync took %s, from %.1f s on node %d.",
+		c.Takeaway = fmt.Sprintf("The slowest fsync took %s, from %.1f s on node %d.",
 			formatSpanDuration(slowest), slowest.OffsetS, slowestNode)
 	}
 

@@ -29,7 +29,7 @@ func TestLatencyChartShowsTheNodesOfTheWorstTrial(t *testing.T) {
 		{Node: 3, SnapshotsSent: []results.Span{{OffsetS: 0.2, DurationNs: 1e8}}},
 	}
 	c := plot.TimeSeriesCharts(run, "v01")[1]
-	assert.Regexp(t, `peak latency was 302 ms.* fsync took at least 300 ms, from 0.1 s on node 2\.$`, c.Takeaway)
+	assert.Regexp(t, `^The slowest fsync took at least 300 ms, from 0.1 s on node 2\.$`, c.Takeaway)
 	assert.Equal(t, []string{
 		"p50", "max", "sending a snapshot", "slowest fsync (full height: 300 ms)", "garbage collection",
 		"0.50 s: node 2 had replaced node 1 as the leader",

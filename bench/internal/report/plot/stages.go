@@ -50,12 +50,10 @@ func stageChart(r *report.Report, path stage.Path, subset stage.Subset) *chart.C
 		return slices.ContainsFunc(breakdowns, func(b *stage.Breakdown) bool { return b.Of(st) > 0 })
 	})
 
-	reference := breakdowns[s.reference]
 	c := &chart.Chart{
-		Title:    s.title(phrase.StagesTitle(path, subset)),
-		Takeaway: withCondition(s.names[s.reference], phrase.LargestStage(subset, reference.Largest(), reference.TotalNs)),
-		X:        chart.Linear(longest).Labeled("mean latency", humanize.Latency[float64]),
-		Caption:  phrase.Join(" ", "Stages are in the order of the legend.", s.note),
+		Title:   s.title(phrase.StagesTitle(path, subset)),
+		X:       chart.Linear(longest).Labeled("mean latency", humanize.Latency[float64]),
+		Caption: s.note,
 	}
 	for _, stage := range stages {
 		c.Legend = append(c.Legend, chart.Key{Text: phrase.StageName(stage), Sample: chart.Solid, Style: stageStyle(stage)})

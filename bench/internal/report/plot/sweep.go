@@ -2,7 +2,6 @@ package plot
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"raftlab/bench/internal/answer"
@@ -35,14 +34,6 @@ func LoadSweep(r *report.Report) *chart.Chart {
 	x := chart.Exact(slices.Min(loads), slices.Max(loads), true, ticks)
 	x.Title = loadAxis
 	c := lineChart(phrase.Capitalize(metric.Quantity)+" by "+loadAxis, x, all, axisTitle(metric), phrase.Formatter(metric))
-
-	describe := func(p chart.Point) string {
-		tick := ticks[slices.IndexFunc(ticks, func(t chart.Tick) bool { return t.Value == p.X })]
-		return phrase.WithUnit(metric, p.Y) + " at " + param.NewField(loadAxis, tick.Label).Flag()
-	}
-	points := c.Series[0].Points
-	c.Takeaway = withCondition(c.Series[0].Name, fmt.Sprintf("%s goes from %s to %s.",
-		metric.Quantity, describe(points[0]), describe(points[len(points)-1])))
 	c.AddCaption(ErrorBarCaption(all))
 	return ifReadable(c)
 }

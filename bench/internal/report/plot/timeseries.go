@@ -1,9 +1,6 @@
 package plot
 
 import (
-	"fmt"
-	"slices"
-
 	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report/doc/chart"
@@ -31,7 +28,6 @@ func timeSeriesCharts(run *results.Run, variant string) []*chart.Chart {
 	x := chart.Linear(window).Labeled(timeAxisTitle, humanize.Seconds)
 	throughput := lineChart("Throughput over time", x, throughputs, "throughput (ops/s)", humanize.Count)
 	throughput.Rules = eventRules(trials)
-	throughput.Takeaway = describeSpread(throughputs)
 	if len(throughputs) > 1 {
 		throughput.AddCaption("Each line is one repetition. Sloping or scattered lines mean that there was no steady state.")
 	}
@@ -39,16 +35,6 @@ func timeSeriesCharts(run *results.Run, variant string) []*chart.Chart {
 		return []*chart.Chart{throughput, latency}
 	}
 	return []*chart.Chart{throughput}
-}
-
-// describeSpread states the lowest and the highest throughput of time series, which must have points.
-func describeSpread(all []chart.Series) string {
-	var values []float64
-	for _, p := range chart.Points(all) {
-		values = append(values, p.Y.Center)
-	}
-	return fmt.Sprintf("Throughput varied between %s ops/s and %s ops/s from one interval to another.",
-		humanize.Count(slices.Min(values)), humanize.Count(slices.Max(values)))
 }
 
 // trialSeries holds the lines of one trial over time.

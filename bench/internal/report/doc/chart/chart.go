@@ -19,7 +19,7 @@ import (
 // on both axes. All positions are in the units of the axes.
 type Chart struct {
 	Title    string
-	Takeaway string // one sentence that says what to see
+	Takeaway string // one sentence on what the picture does not show by itself, if anything
 	Caption  string // says what was measured
 	X, Y     Axis
 
