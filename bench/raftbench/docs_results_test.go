@@ -28,7 +28,7 @@ func TestKeyResults(t *testing.T) {
 		hasChange bool
 	}{
 		{number: 1, advice: "append-size=32KiB stalls on appends above 32KiB, which append-size=16KiB avoids"},
-		{number: 2, advice: "avoid peer-transport=unary", hasChange: true},
+		{number: 2, advice: "Keep peer-transport=stream", hasChange: true},
 		{number: 4, advice: "Use chunking=paced", hasChange: true},
 		{number: 5, advice: "Use batching=adaptive", hasChange: true},
 	}
@@ -42,7 +42,7 @@ func TestKeyResults(t *testing.T) {
 			require.Contains(t, report, tt.advice)
 			if tt.hasChange {
 				stated := findNumber(t, `about\s(\d+)%`, claim)
-				printed := findNumber(t, `\([+-](\d+)%, 95% CI`, report)
+				printed := findNumber(t, ` [+-](\d+)% (?:\[[^]]+\] )?(?:use|avoid) `, report)
 				assert.InEpsilon(t, printed, stated, 0.25, "%s", out)
 			}
 		})

@@ -225,5 +225,4 @@ func TestStagesAddUpToTheMeanOfTheHistogram(t *testing.T) {
 	_, meanNs := v.Latency.Tail(0)
 	assert.InEpsilon(t, meanNs, stages.TotalNs, results.MaxBucketWidth)
 	assert.InEpsilon(t, 32e9/6200, stages.Of(stage.Replication)+stages.Of(stage.Disk), 1e-9)
-	assert.Equal(t, stage.Replication, stages.Largest().Stage)
 }

@@ -113,20 +113,36 @@ func PercentDown(fraction float64) string {
 // It includes those that would be rounded to +100%.
 const minFactor = 1.995
 
+// IsFactor reports whether [Delta] formats a ratio as a factor.
+func IsFactor(ratio float64) bool { return ratio >= minFactor }
+
+// Factor formats a ratio as a factor: "2.3x".
+func Factor(ratio float64) string { return fmt.Sprintf("%.1fx", ratio) }
+
 // Delta formats a ratio: "-86%" or "2.3x".
 func Delta(ratio float64) string {
-	if ratio >= minFactor {
-		return fmt.Sprintf("%.1fx", ratio)
+	if IsFactor(ratio) {
+		return Factor(ratio)
 	}
 	return PercentChange(ratio)
 }
 
-// DeltaBounds formats the bounds of a ratio in its notation: "[-88%, -85%]" or "[2.0x, 2.6x]".
+// DeltaBounds formats the bounds of a ratio in its notation: "[-88%, -85%]" or "[2.0x, 2.6x]". It returns ""
+// if they print alike.
 func DeltaBounds(ratio, lo, hi float64) string {
-	if ratio >= minFactor {
-		return fmt.Sprintf("[%.1fx, %.1fx]", lo, hi)
+	if IsFactor(ratio) {
+		return Bounds(Factor(lo), Factor(hi))
 	}
-	return fmt.Sprintf("[%s, %s]", PercentChange(lo), PercentChange(hi))
+	return Bounds(PercentChange(lo), PercentChange(hi))
+}
+
+// Bounds puts the formatted ends of an interval in brackets. It returns "" if they are alike, because such an
+// interval only repeats its center.
+func Bounds(lo, hi string) string {
+	if lo == hi {
+		return ""
+	}
+	return "[" + lo + ", " + hi + "]"
 }
 
 // PercentChange formats a ratio as a signed percentage: "-86%". It shows a decimal only

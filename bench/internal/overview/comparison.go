@@ -3,6 +3,7 @@ package overview
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/param"
@@ -82,12 +83,11 @@ func (c comparison) recommendsDefault() bool {
 func (c comparison) advice() string {
 	switch c.result.Kind {
 	case answer.UseGood, answer.KeepBaseline, answer.AvoidLosers:
-		return phrase.Join(" ", advice.Recommend(c.Report, c.result)+".", advice.DescribeUndecided(c.Report, c.result),
-			advice.StateEvidenceBeyondTable(c.Report, c.result))
+		return findings.Conclude(c.Report, c.result)
 	case answer.Inconclusive:
 		return "Inconclusive: " + advice.WhyUndecided(c.Report, c.result) + "."
 	default:
-		return phrase.Join(" ", findings.Conclude(c.Report, c.result), advice.ExplainUnexercised(c.Report, c.result))
+		return phrase.Join(" ", findings.Conclude(c.Report, c.result), strings.Join(advice.ExplainUnexercised(c.Report, c.result), " "))
 	}
 }
 

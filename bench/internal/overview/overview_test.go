@@ -529,7 +529,7 @@ func TestChunkSizesFollowTheResult(t *testing.T) {
 			}
 		}
 		all.Analyze(r)
-		for _, text := range []string{r.Findings.Results[0], comparing(presentChunkSizes)(r).advice} {
+		for _, text := range []string{r.Findings.Results[0].Text, comparing(presentChunkSizes)(r).advice} {
 			assert.True(t, strings.HasPrefix(text, tt.want), text)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/advice"
 	"raftlab/bench/internal/report/doc"
+	"raftlab/bench/internal/report/findings"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/rundir"
@@ -92,7 +93,7 @@ func (l summaryLine) advice() string {
 	case l.result.Kind == answer.Inconclusive:
 		return "Inconclusive: " + advice.WhyUndecided(l.Report, l.result) + "."
 	case pair == nil || !pair.HasEvidence():
-		return cmp.Or(advice.Recommend(l.Report, l.result), "No advice") + "."
+		return findings.Conclude(l.Report, l.result)
 	}
 
 	variant := l.name(pair.Variant, pair.Baseline)

@@ -34,6 +34,16 @@ func (k Key) Has(name string) bool {
 	return false
 }
 
+// Field returns the field with the given name, or the zero Field if the key has none.
+func (k Key) Field(name string) Field {
+	for _, f := range k {
+		if f.Name == name {
+			return f
+		}
+	}
+	return Field{}
+}
+
 // Without returns a new key that lacks the named settings.
 func (k Key) Without(names ...string) Key {
 	var rest Key

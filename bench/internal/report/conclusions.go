@@ -55,11 +55,11 @@ func (r *Report) conclusionsOfResults() []doc.Conclusion {
 		if isImpreciseReference && slices.ContainsFunc(all, answer.Result.HasComparisons) { // the table has its interval
 			continue
 		}
-		text := r.Findings.Conclusion(n)
-		i := slices.IndexFunc(merged, func(c doc.Conclusion) bool { return c.Text == text })
+		own := r.Findings.Conclusion(n)
+		i := slices.IndexFunc(merged, func(c doc.Conclusion) bool { return c.Statement() == own.Statement() })
 		if i < 0 {
 			i = len(merged)
-			merged = append(merged, doc.Conclusion{Text: text})
+			merged = append(merged, own)
 		}
 		c := &merged[i]
 

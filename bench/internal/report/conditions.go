@@ -193,10 +193,7 @@ func describeTrials(run *results.Run, total string) string {
 // formatSpan formats the range of some values, or a single one if they all read the same.
 func formatSpan(values []float64, format func(float64) string) string {
 	span := stats.Estimate{Lo: slices.Min(values), Hi: slices.Max(values)}
-	if format(span.Lo) == format(span.Hi) {
-		return format(span.Hi)
-	}
-	return phrase.Range(span, format)
+	return cmp.Or(phrase.Range(span, format), format(span.Hi))
 }
 
 // formatLength formats a measured number of seconds without the digits that are only jitter.
@@ -229,7 +226,7 @@ var unremarkableSettings = []param.Field{
 }
 
 // FixedSettings returns the contextSettings that all variants share, except for those that are off
-// or unremarkable.
+// or unremarkable, and the failure detector if it matters.
 func FixedSettings(r *Report) param.Key {
 	var fixed param.Key
 	for _, name := range contextSettings {
@@ -240,6 +237,10 @@ func FixedSettings(r *Report) param.Key {
 			fixed = append(fixed, f)
 		}
 		fixed = append(fixed, fixedPerNode(r, name)...)
+	}
+	f, isShared := r.sharedField(param.FailureDetector.Name)
+	if isShared && slices.ContainsFunc(r.Run.MeasuredVariants(), (*results.Variant).DetectsKilledLeader) {
+		fixed = append(fixed, f) // it explains a downtime far below the election timeout
 	}
 	return fixed
 }

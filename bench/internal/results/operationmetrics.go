@@ -32,7 +32,7 @@ func operationThroughput(op operationType) Metric {
 		Key:            op.name + "-ops/s",
 		Name:           op.name + "-ops/s",
 		Title:          op.name + " throughput in operations per second",
-		Quantity:       op.name + " throughput",
+		Quantity:       op.modifier() + " throughput",
 		Unit:           UnitCount,
 		HigherIsBetter: true,
 		Rule: Rule{Kind: KindSumOverSum, ShareOf: MetricThroughput, Sample: func(t *Trial) (Sample, bool) {
@@ -72,7 +72,7 @@ func operationMeanLatency(op operationType) Metric {
 		Key:       op.name + "-" + meanLatencySuffix,
 		Name:      op.name + "-mean",
 		Title:     "mean latency of " + op.plural,
-		Quantity:  "mean " + op.name + " latency",
+		Quantity:  "mean " + op.modifier() + " latency",
 		Unit:      UnitNanoseconds,
 		Rule: SumOverSum(func(t *Trial) (ns, operations float64) {
 			l := t.Response[op.name]
@@ -90,7 +90,7 @@ func operationDowntime(op operationType) Metric {
 		Key:       DowntimeMetric(op.name),
 		Name:      op.name + "-downtime",
 		Title:     "longest time in which no " + op.plural + " succeeded",
-		Quantity:  op.name + " downtime",
+		Quantity:  op.modifier() + " downtime",
 		Unit:      UnitNanoseconds,
 		Rule: GeometricMean(func(t *Trial) (float64, bool) {
 			downtime, ok := t.DowntimeByOperation[op.name]
@@ -105,7 +105,7 @@ func operationPercentile(op operationType, m Metric) Metric {
 	m.Key = op.name + "-" + m.Key
 	m.Name = op.name + "-" + m.Name
 	m.Title += " of " + op.plural
-	m.Quantity = op.name + " " + m.Quantity
+	m.Quantity = op.modifier() + " " + m.Quantity
 	m.HideInterval = false // the details of a variant have the room
 	m.Rule = responsePercentile(op.name, m.Quantile)
 	return m

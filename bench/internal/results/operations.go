@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/param"
@@ -19,6 +20,15 @@ type operationType struct {
 	name    string
 	plural  string // as in "1% of small puts failed"
 	classes []load.Class
+}
+
+// modifier returns the type as it precedes a noun, as in "put latency". A size alone would describe that noun, so it
+// becomes "small-request".
+func (op operationType) modifier() string {
+	if strings.HasSuffix(op.plural, " requests") {
+		return op.name + "-request"
+	}
+	return op.name
 }
 
 // operationTypes lists the narrow types after the wide ones that include them.

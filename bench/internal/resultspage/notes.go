@@ -60,7 +60,7 @@ func describeControl(r *report.Report) string {
 	if control.Ratio.Significant() {
 		verdict = "differed significantly from the baseline, by " + phrase.Delta(control.Ratio)
 	}
-	return fmt.Sprintf("the A/A control %s (%s)", verdict, phrase.CI(control.Ratio))
+	return phrase.Aside("the A/A control "+verdict, phrase.CI(control.Ratio))
 }
 
 // isOmitted reports whether the page leaves a kind of warning out.

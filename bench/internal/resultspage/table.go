@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"raftlab/bench/internal/answer"
+	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/overview"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
@@ -137,7 +138,7 @@ func formatChange(r *report.Report, c *answer.Comparison) string {
 	bounds := phrase.DeltaBounds(c.Ratio)
 	if r.Run.ComparesStores() && c.Ratio.HasInterval() {
 		size = fmt.Sprintf("%.2fx", c.Ratio.Center)
-		bounds = fmt.Sprintf("[%.2fx, %.2fx]", c.Ratio.Lo, c.Ratio.Hi)
+		bounds = humanize.Bounds(fmt.Sprintf("%.2fx", c.Ratio.Lo), fmt.Sprintf("%.2fx", c.Ratio.Hi))
 	}
 	switch {
 	case c.Fails():
@@ -145,7 +146,7 @@ func formatChange(r *report.Report, c *answer.Comparison) string {
 	case c.BestCase != nil:
 		return phrase.Delta(c.BestCase.Ratio) + " " + phrase.Bound(c.BestCase)
 	case c.Ratio.Significant():
-		return size + " " + bounds
+		return phrase.Join(" ", size, bounds)
 	}
 	return phrase.Join(" ", string(c.Verdict), bounds)
 }

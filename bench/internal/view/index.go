@@ -144,7 +144,8 @@ func status(r *report.Report) doc.Block {
 	}
 	var blocks []doc.Block
 	for _, c := range r.Conclusions() {
-		blocks = append(blocks, doc.Conclusions{{Conditions: c.Conditions, Text: c.Text}})
+		c.Reasons = nil
+		blocks = append(blocks, doc.Conclusions{c})
 	}
 	if len(blocks) == 0 {
 		blocks = doc.Paragraphs(page.NoResult)

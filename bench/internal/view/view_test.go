@@ -128,10 +128,10 @@ func TestIndexSearch(t *testing.T) {
 	}
 	heading := regexp.MustCompile(`<h2><a href="[^"]*">([^<]*)</a>\s+<small class="soft">raftkv, value-size=`)
 	for query, want := range map[string][]string{
-		"":                    {"chunk-size", "quick"},
-		"raftkv 256 fragment": {"chunk-size"},
-		"SINGLE-client put":   {"quick"},
-		"etcd":                nil,
+		"":                     {"chunk-size", "quick"},
+		"raftkv 1mib chunking": {"chunk-size"},
+		"SINGLE-client put":    {"quick"},
+		"etcd":                 nil,
 	} {
 		var got []string
 		index := serve(t, root, "/?find="+url.QueryEscape(query)).Body.String()

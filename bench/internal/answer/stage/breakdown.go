@@ -1,7 +1,6 @@
 package stage
 
 import (
-	"cmp"
 	"math"
 	"slices"
 )
@@ -32,11 +31,6 @@ func (b *Breakdown) Of(stage Stage) float64 {
 		return b.Parts[i].MeanNs
 	}
 	return 0
-}
-
-// Largest returns the part that takes the most time.
-func (b *Breakdown) Largest() Time {
-	return slices.MaxFunc(b.Parts, func(a, b Time) int { return cmp.Compare(a.MeanNs, b.MeanNs) })
 }
 
 // NewBreakdown returns the parts that take any time. totalNs is 0 if it is unknown. It returns nil if

@@ -2,125 +2,141 @@ package advice
 
 import (
 	"fmt"
-	"slices"
-	"strings"
 
 	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/humanize"
-	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
 	"raftlab/bench/internal/xslices"
 )
 
 // This file words the advice of a [answer.Result]. It compares nothing itself.
 
-// Recommend says which variants of a result to use and which to avoid, without a period: "Use
-// inflight-messages=8 or 12; avoid 1". It returns "" if the result has neither.
+// Recommend says which variants of a result to use, and gives the figure of its deciding pair: "Keep
+// peer-transport=stream. It has 2.9x the throughput of unary." The result must have a variant to use.
 func Recommend(r *report.Report, result *answer.Result) string {
+	w := newWriter(r, result)
 	good := answer.VariantsOf(result.With(answer.Use))
-	avoid := answer.VariantsOf(result.With(answer.Avoid))
-	areValues := differInNumber(r, slices.Concat(good, avoid))
-	if areValues { // all of them are named, so they can keep their order
-		sortAsMeasured(r, avoid)
+	named := good
+	if onlyDifference(w.keysOf(good)) == "" { // their names would not fit, and the table marks the others
+		named = good[:1]
 	}
-	names := shortNames(r, slices.Concat(good, avoid))
+	verb := "Use "
+	if result.Kind == answer.KeepBaseline {
+		verb = "Keep "
+	}
+	choice := verb + w.list(named, humanize.Alternatives)
 
-	var clauses []string
+	pair := result.Pair
+	if own := result.Row(named[0]).Comparison; own != nil && len(named) < len(good) && !result.IsPaired(named[0]) {
+		pair = own // the deciding pair would be about a variant that the conclusion does not name
+	}
+	if !hasFigure(pair) {
+		return choice + ": no other variant handles this load."
+	}
+	spread, isKnown := spreadOf(result, good)
 	switch {
-	case result.Kind == answer.KeepBaseline:
-		clauses = append(clauses, "keep "+names[0])
-	case len(good) > 0:
-		clauses = append(clauses, "use "+humanize.Alternatives(abridgeNames(names[:len(good)], areValues)))
+	case !isKnown || !result.Recommends(pair.Variant) || !result.Recommends(pair.Baseline):
+		return choice + ". " + w.figure(pair, named...)
+	case len(named) < len(good):
+		others := humanize.Plural(len(good)-1, "other variant")
+		return fmt.Sprintf("%s. Its %s is within %s of that of %s.", choice, quantityOf(pair), spread, others)
 	}
-	if len(avoid) > 0 {
-		clauses = append(clauses, "avoid "+humanize.List(abridgeNames(names[len(good):], areValues)))
-	}
-	return phrase.Capitalize(strings.Join(clauses, "; "))
+	return fmt.Sprintf("%s. Their %s differs by at most %s.", choice, quantityOf(pair), spread)
 }
 
-// nameInAdvice names a variant by all compared settings. "Avoid storage=wal" would blame a setting
-// for what the variant shares with its baseline.
-func nameInAdvice(r *report.Report, id string) string {
-	return phrase.OrBaseline(r.Variant(id).KeyInGroup.Flags())
-}
-
-// sortAsMeasured puts variant IDs into the order of the experiment.
-func sortAsMeasured(r *report.Report, ids []string) {
-	position := func(id string) int {
-		return slices.IndexFunc(r.Run.Variants, func(v results.Variant) bool { return v.ID == id })
-	}
-	slices.SortFunc(ids, func(a, b string) int { return position(a) - position(b) })
-}
-
-// differInNumber reports whether some variants are numeric values of the same setting.
-func differInNumber(r *report.Report, ids []string) bool {
-	var keys []param.Key
-	for _, id := range ids {
-		keys = append(keys, r.Variant(id).KeyInGroup)
-	}
-	if param.OnlySetting(keys) == "" {
-		return false
-	}
-	for _, key := range keys {
-		if _, isNumber := key[0].Number(); !isNumber {
-			return false
+// spreadOf formats the largest difference between any two of some variants that their intervals allow. It is
+// unknown unless each is the baseline or has an interval, under a single load.
+func spreadOf(result *answer.Result, ids []string) (spread string, isKnown bool) {
+	lo, hi := 1.0, 1.0
+	for _, id := range xslices.Without(ids, result.Baseline) {
+		c := result.Row(id).Comparison
+		if c == nil || !c.Ratio.HasInterval() {
+			return "", false
 		}
+		lo, hi = min(lo, c.Ratio.Lo), max(hi, c.Ratio.Hi)
 	}
-	return true
+	widest := stats.Estimate{Lo: 1, Hi: hi / lo}
+	if len(ids) == 2 { // they differ in only one direction
+		widest = stats.Estimate{Lo: lo, Hi: hi}
+	}
+	return phrase.MaxDeviation(widest), result.Loads == 0
 }
 
-// shortNames names some variants for one sentence. Of numeric values, only the first has the name
-// of the setting. Other values keep it, because "avoid none" would mislead.
-func shortNames(r *report.Report, ids []string) []string {
-	omitsSetting := differInNumber(r, ids)
-	var names []string
-	for i, id := range ids {
-		if i > 0 && omitsSetting {
-			names = append(names, r.Variant(id).KeyInGroup.Values())
-		} else {
-			names = append(names, nameInAdvice(r, id))
+// AdviseAgainst words a result that has variants to avoid, but none that is known to be good. It names those that
+// are ahead all the same: "chunk-size=32KiB and 1MiB were fastest; avoid 64KiB (-31%)."
+func AdviseAgainst(r *report.Report, result *answer.Result) string {
+	w := newWriter(r, result)
+	avoided := result.With(answer.Avoid)
+	loser := xslices.Prefer(avoided, func(row answer.Row) bool { return result.IsPair(row.Defeat) })
+	loss := fromSideOf(loser.Variant, loser.Defeat)
+	open := answer.VariantsOf(xslices.Filter(result.With(answer.Undecided), isContender))
+	isImprecise := len(result.UndecidedFor(answer.ReasonImprecise)) == len(open)
+
+	if len(open) > 1 && isImprecise {
+		leaders := phrase.StartWithName(w.list(open, shortList))
+		return fmt.Sprintf("%s %s; avoid %s (%s).", leaders, w.rank(open), w.name(loser.Variant), w.change(&loss))
+	}
+	text := "Avoid " + w.name(loser.Variant) + ". " + w.figure(&loss, loser.Variant)
+	if !isImprecise && result.Loads == 0 {
+		text += " No further advice: " + WhyUndecided(r, result) + "."
+	}
+	return text
+}
+
+// isContender reports whether an undecided variant may be the best choice.
+func isContender(row answer.Row) bool {
+	return row.Reason != answer.ReasonUnexercised && row.Reason != answer.ReasonNotASetting
+}
+
+func shortList(names []string) string { return humanize.ShortList(names, phrase.MaxNamed+1) }
+
+// rank returns the predicate for the variants that nothing beats. They need not have the best values: an interval
+// can be too wide to lose, and a variant can lose by another metric.
+func (w *writer) rank(unbeaten []string) string {
+	metric := results.MetricByKey(w.result.Metric)
+	score := func(id string) float64 {
+		value := w.Variant(id).Metrics[metric.Key].Center
+		if results.Direction(metric.Key) == stats.HigherIsBetter {
+			return value
 		}
+		return -value
 	}
-	return names
+	isAhead := func(id string) bool {
+		return xslices.All(w.result.With(answer.Avoid), func(row answer.Row) bool { return score(id) > score(row.Variant) })
+	}
+	switch {
+	case w.result.Loads > 0, !xslices.All(unbeaten, isAhead):
+		return "cannot be ranked"
+	case isThroughput(metric.Key), results.IsLatency(metric.Key):
+		return "were fastest"
+	}
+	return "were best"
 }
 
-// abridgeNames replaces the surplus of some [shortNames] with a count. Bare values are short, so they
-// all stay.
-func abridgeNames(names []string, areValues bool) []string {
-	omitted := len(names) - phrase.MaxNamed
-	if omitted <= 0 || areValues {
-		return names
-	}
-	return append(slices.Clone(names[:phrase.MaxNamed]), humanize.Plural(omitted, "other variant"))
+func isThroughput(metric string) bool {
+	return metric == results.MetricThroughput || metric == results.MetricBytesPerSecond
 }
 
-// listVariants names some variants in the order of the experiment, as in "inflight-messages=1, 2 and 4".
-func listVariants(r *report.Report, ids []string) string {
-	ids = slices.Clone(ids)
-	sortAsMeasured(r, ids)
-	return humanize.List(abridgeNames(shortNames(r, ids), differInNumber(r, ids)))
+// StateInconclusive says why a result supports no advice, and gives what its deciding pair has shown.
+func StateInconclusive(r *report.Report, result *answer.Result) string {
+	w := newWriter(r, result)
+	why := WhyUndecided(r, result)
+	pair := result.Pair
+	switch {
+	case !hasFigure(pair):
+		return "Inconclusive: " + why + "."
+	case !pair.HasEvidence() && result.Warning() == nil: // the figure is all that the user has asked for
+		return w.figure(pair) + " Advice " + phrase.NeedsRepetitions(result.MinRepetitions) + "."
+	case why == tooWide && pair.Verdict == stats.Inconclusive: // the figure says as much
+		return "Inconclusive: " + w.clause(pair) + "."
+	}
+	return "Inconclusive: " + why + ". " + w.figure(pair)
 }
 
-// DescribeUndecided names the variants that remain if a result has only losers, and gives any reason
-// other than noise. It returns "" for other results.
-func DescribeUndecided(r *report.Report, result *answer.Result) string {
-	ids := answer.VariantsOf(xslices.Filter(result.With(answer.Undecided), func(j answer.Row) bool {
-		return j.Reason != answer.ReasonUnexercised // see ExplainUnexercised
-	}))
-	names := listVariants(r, ids)
-	if len(ids) == 0 || result.Kind != answer.AvoidLosers {
-		return ""
-	}
-	if len(ids) == 1 && result.Loads > 0 { // it has beaten the others under some of several loads
-		return "Under some loads, the comparison with " + names + " is inconclusive."
-	}
-	if len(result.UndecidedFor(answer.ReasonImprecise)) == len(ids) { // the table shows their intervals
-		return "Undecided between " + names + "."
-	}
-	return fmt.Sprintf("Undecided between %s: %s.", names, WhyUndecided(r, result))
-}
+const tooWide = "the intervals are too wide to rank the variants"
 
 // WhyUndecided gives the most basic reason why a result has no good variant, as a clause.
 func WhyUndecided(r *report.Report, result *answer.Result) string {
@@ -140,5 +156,32 @@ func WhyUndecided(r *report.Report, result *answer.Result) string {
 	case len(unmeasured) > 0:
 		return "there are no valid trials of " + humanize.ShortList(unmeasured, phrase.MaxNamed)
 	}
-	return "the confidence intervals are too wide to rank the variants"
+	return tooWide
+}
+
+// StateTradeOff says what each side of a trade-off gains, and leaves the choice to the reader.
+func StateTradeOff(r *report.Report, result *answer.Result) string {
+	w := newWriter(r, result)
+	row := result.MainTradeOff()
+	switch {
+	case row != nil:
+		relation, _ := phrase.Relation(row.Loss)
+		loss := w.withLoad(relation, row.Loss)
+		if row.Loss.Metric != row.Gain.Metric {
+			loss = quantityOf(row.Loss) + " is " + loss
+		}
+		return "Trade-off: " + w.clause(row.Gain) + ", but " + loss + "."
+	case result.Loads > 0:
+		return phrase.Join(" ", "Trade-off: no variant is best under every load.", w.figure(result.Pair))
+	}
+	// The variants differ in their guarantees, so all that can be said is what these cost.
+	choices := xslices.Filter(result.Variants(), func(id string) bool {
+		return id == result.Baseline || !result.Avoids(id) && result.Row(id).Advice != answer.Failed
+	})
+	paired := xslices.Filter(choices, func(id string) bool { return id != result.Baseline && result.IsPaired(id) })
+	isShortList := len(choices) <= phrase.MaxNamed && onlyDifference(w.keysOf(choices)) != ""
+	if !isShortList && len(paired) > 0 { // the table has the others
+		choices = paired
+	}
+	return "Trade-off: " + w.values(choices) + "."
 }

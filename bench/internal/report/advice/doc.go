@@ -1,10 +1,11 @@
-// Package advice words one [answer.Result]. A conclusion consists of some of these sentences:
+// Package advice words one [answer.Result]. A conclusion is the choice and its figure, and names each setting once:
 //
-//	[Recommend]            Use inflight-messages=8 or 12; avoid 1
-//	[StateEvidence]        Compared with 8, inflight-messages=1 lowers throughput (-66%, 95% CI [-68%, -64%]).
-//	[DescribeUndecided]    Undecided between batching=greedy and batching=linger.
-//	[ExplainUnexercised]   No advice on chunk-size=4MiB: no append was split.
+//	[Recommend]           Keep peer-transport=stream. It has 2.9x the throughput of unary.
+//	[AdviseAgainst]       chunk-size=32KiB and 1MiB were fastest; avoid 64KiB (-31%).
+//	[StateTradeOff]       Trade-off: throughput is 951 ops/s with nodes=3 and 475 ops/s with 5 (-50%).
+//	[StateInconclusive]   Inconclusive: with lanes=split, throughput may be up to 9% lower or 14% higher than with shared.
 //
-// Each function returns "" if the result gives it nothing to say, so callers can join their results without testing
-// the result themselves.
+// Intervals, and the advice on the other variants, are left to the tables. What these cannot show becomes a remark
+// below the conclusion, such as that of [ExplainUnexercised]. The functions for remarks return nothing if the result
+// gives them nothing to say.
 package advice

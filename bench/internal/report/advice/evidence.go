@@ -2,83 +2,106 @@ package advice
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 
 	"raftlab/bench/internal/answer"
+	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
+	"raftlab/bench/internal/xslices"
 )
 
-// A conclusion quotes the deciding pair of its result. The tables have the rest, except for a loss or a
-// trade-off that the change in the primary metric does not show.
+// A conclusion quotes one comparison, without its interval. The tables have the rest.
 
-// StateEvidence words the deciding pair of a result, and then whatever else its table would not explain. It
-// returns "" if there is neither.
-func StateEvidence(r *report.Report, result *answer.Result) string {
-	return phrase.Join(" ", StateLosses(r, result), StateTradeOff(r, result))
+// writer words the sentences of one conclusion, which share the names of their variants.
+type writer struct {
+	*report.Report
+	*namer
+
+	result *answer.Result
 }
 
-// StateLosses is like StateEvidence, but leaves out what [StateTradeOff] words.
-func StateLosses(r *report.Report, result *answer.Result) string {
-	var pair, loss string
-	if !isPairATradeOff(result) {
-		pair = StateComparison(r, result, result.Pair)
+func newWriter(r *report.Report, result *answer.Result) *writer {
+	return &writer{Report: r, namer: newNamer(r, result), result: result}
+}
+
+// hasFigure reports whether there is a comparison, and it has a ratio.
+func hasFigure(c *answer.Comparison) bool { return c != nil && c.Ratio.N > 0 }
+
+func quantityOf(c *answer.Comparison) string { return results.MetricByKey(c.Metric).Quantity }
+
+// fromSideOf returns a comparison with the given one of its two variants as the numerator.
+func fromSideOf(id string, c *answer.Comparison) answer.Comparison {
+	if c.Baseline == id {
+		return c.Inverse("")
 	}
-	if pair == "" || !isBeyondTable(r, result, result.Pair) { // one such figure is enough
-		loss = StateComparison(r, result, lossBeyondTable(r, result))
-	}
-	return phrase.Join(" ", pair, loss)
+	return *c
 }
 
-// StateEvidenceBeyondTable is like StateEvidence, but omits the deciding pair if a table shows it.
-func StateEvidenceBeyondTable(r *report.Report, result *answer.Result) string {
-	c := lossBeyondTable(r, result)
-	if pair := result.Pair; pair != nil && isBeyondTable(r, result, pair) && !isPairATradeOff(result) {
-		c = pair
-	}
-	return phrase.Join(" ", StateComparison(r, result, c), StateTradeOff(r, result))
-}
-
-// isPairATradeOff reports whether [StateTradeOff] words the deciding pair of a result.
-func isPairATradeOff(result *answer.Result) bool {
-	row := result.MainTradeOff()
-	return row != nil && result.IsPair(row.Gain)
-}
-
-// lossBeyondTable returns the largest reason to avoid a variant that its table does not show, or nil.
-func lossBeyondTable(r *report.Report, result *answer.Result) *answer.Comparison {
-	for _, row := range result.With(answer.Avoid) {
-		if isBeyondTable(r, result, row.Defeat) {
-			return row.Defeat
-		}
-	}
-	return nil
-}
-
-// isBeyondTable reports whether a significant comparison is by another metric than that of a result's table, or
-// between two variants of which neither differs significantly from the baseline.
-func isBeyondTable(r *report.Report, result *answer.Result, c *answer.Comparison) bool {
-	differs := func(id string) bool { return r.ComparisonOf(id).OrBestCase().Significant() }
-	return c.Significant() && (c.Metric != result.Metric || !differs(c.Variant) && !differs(c.Baseline))
-}
-
-// StateComparison words a comparison of two variants of a result as a sentence. It returns "" if c is nil or has
-// no ratio.
-func StateComparison(r *report.Report, result *answer.Result, c *answer.Comparison) string {
-	if c == nil || c.Ratio.N == 0 {
+// figure states a comparison as a sentence, or returns "" if it has no ratio. topics are the variants that the
+// previous sentence was about. The sentence takes their side, and refers to them with a pronoun if it can.
+func (w *writer) figure(c *answer.Comparison, topics ...string) string {
+	if !hasFigure(c) {
 		return ""
 	}
-	named := *c
-	names := shortNames(r, []string{c.Variant, c.Baseline})
-	if Recommend(r, result) == "" { // no advice precedes the sentence, so nothing has named the setting yet
-		names[1] = nameInAdvice(r, c.Baseline)
+	isTopic := func(id string) bool {
+		return slices.ContainsFunc(topics, func(topic string) bool { return w.Run.IsSameChoice(topic, id) })
 	}
-	named.Name = names[0]
-	clause := phrase.Comparison(&named)
-	if c.Verdict == stats.Worse && result.Recommends(c.Variant) {
-		clause = fmt.Sprintf("%s is only slightly worse (%s, %s)", named.Name, phrase.Delta(c.Ratio), phrase.CI(c.Ratio))
+	if isTopic(c.Baseline) && (!isTopic(c.Variant) || c.Verdict == stats.Worse) {
+		c = new(c.Inverse(""))
 	}
-	return fmt.Sprintf("Compared with %s, %s%s.", names[1], clause, LoadOf(r, result, c))
+	if len(topics) != 1 || !isTopic(c.Variant) {
+		return phrase.Capitalize(w.clause(c)) + "."
+	}
+	rival := w.name(c.Baseline)
+	if c.Significant() && humanize.IsFactor(c.Ratio.Center) && isNoun(rival) {
+		return w.withLoad(fmt.Sprintf("It has %s the %s of %s", phrase.Magnitude(c), quantityOf(c), rival), c) + "."
+	}
+	return "Its " + w.predicate(c, rival) + "."
+}
+
+// clause states a comparison with both names: "with batching=none, throughput is 41% lower than with greedy".
+func (w *writer) clause(c *answer.Comparison) string {
+	subject := w.name(c.Variant)
+	w.reference = w.keyOf(c.Variant) // the rival is named by what sets it apart from this one
+	return "with " + subject + ", " + w.predicate(c, w.name(c.Baseline))
+}
+
+// predicate relates the metric of a comparison to that of a rival: "throughput is 41% lower than with greedy".
+func (w *writer) predicate(c *answer.Comparison, rival string) string {
+	relation, conjunction := phrase.Relation(c)
+	relation = "is " + relation
+	var trials string
+	switch ratio := c.Ratio; {
+	case c.Significant():
+	case !ratio.HasInterval():
+		trials = phrase.Trials(ratio)
+	case ratio.Equivalent():
+		relation, conjunction = "is within "+phrase.MaxDeviation(ratio), "of that"
+	default:
+		percent := func(bound float64) string { return strings.TrimLeft(humanize.PercentChange(bound), "+-") }
+		relation = fmt.Sprintf("may be up to %s lower or %s higher", percent(ratio.Lo), percent(ratio.Hi))
+		conjunction = "than"
+	}
+	text := fmt.Sprintf("%s %s %s with %s", quantityOf(c), relation, conjunction, rival)
+	return w.withLoad(phrase.Aside(text, trials), c)
+}
+
+// change formats a significant comparison for an aside: "-31%", or "2.0x p99 latency" unless it is by throughput.
+func (w *writer) change(c *answer.Comparison) string {
+	text := phrase.Delta(c.Ratio)
+	if !isThroughput(c.Metric) {
+		text += " " + quantityOf(c)
+	}
+	return phrase.Join(" ", text, phrase.Bound(c)) + LoadOf(w.Report, w.result, c)
+}
+
+// withLoad appends the load of a comparison to a text, if the result combines several.
+func (w *writer) withLoad(text string, c *answer.Comparison) string {
+	return phrase.Aside(text, strings.TrimPrefix(LoadOf(w.Report, w.result, c), " with "))
 }
 
 // LoadOf names the load of a comparison, as in " with 2 clients". It returns "" unless the result combines
@@ -90,37 +113,78 @@ func LoadOf(r *report.Report, result *answer.Result, c *answer.Comparison) strin
 	return " with " + r.Heading(r.ResultOf(c.Variant))
 }
 
-// StateDeclared words the comparisons that the design of a result declares, except for its deciding pair.
-func StateDeclared(r *report.Report, result *answer.Result) string {
-	var text string
-	for _, c := range result.Declared {
-		if !result.IsPair(&c) {
-			text = phrase.Join(" ", text, StateComparison(r, result, &c))
+// values gives the primary metric of the baseline and of some other variants, each with its change: "throughput
+// is 951 ops/s with nodes=3 and 475 ops/s with 5 (-50%)".
+func (w *writer) values(ids []string) string {
+	metric := results.MetricByKey(w.result.Metric)
+	var clauses []string
+	for _, id := range slices.Concat([]string{w.result.Baseline}, xslices.Without(ids, w.result.Baseline)) {
+		value := "unknown"
+		if e, isMeasured := w.Variant(id).Stated(metric.Key); isMeasured {
+			value = phrase.WithUnit(metric, e)
 		}
+		clauses = append(clauses, phrase.Aside(value+" with "+w.name(id), changeOrVerdict(w.result.Row(id).Comparison)))
 	}
-	return text
+	return metric.Quantity + " is " + humanize.List(clauses)
 }
 
-// StateTradeOff says what a variant of a result gains and what it pays for that. It returns "" unless
-// the result has a trade-off between two metrics or loads.
-func StateTradeOff(r *report.Report, result *answer.Result) string {
-	row := result.MainTradeOff()
-	if row == nil {
+// changeOrVerdict formats a change if it is significant or has no interval, and otherwise gives its verdict. It
+// returns "" if c is nil or has no ratio.
+func changeOrVerdict(c *answer.Comparison) string {
+	switch {
+	case !hasFigure(c):
+		return ""
+	case c.Significant():
+		return phrase.Delta(c.Ratio)
+	case !c.Ratio.HasInterval():
+		return phrase.Delta(c.Ratio) + ", " + phrase.Trials(c.Ratio)
+	}
+	return string(c.Verdict)
+}
+
+// Describe states a result whose variants are no alternatives: its deciding pair, or else the value of each.
+func Describe(r *report.Report, result *answer.Result) string {
+	if hasFigure(result.Pair) {
+		return StateComparison(r, result, result.Pair)
+	}
+	working := xslices.Filter(result.Variants(), func(id string) bool { return result.Row(id).Advice != answer.Failed })
+	return phrase.Capitalize(newWriter(r, result).values(working)) + "."
+}
+
+// NameEach names some variants for one sentence, by the settings in which they differ. Each setting is named once.
+func NameEach(r *report.Report, ids ...string) []string {
+	n := newNamerAmong(r, ids)
+	var names []string
+	for _, id := range ids {
+		names = append(names, n.name(id))
+	}
+	return names
+}
+
+// StateComparison words a comparison of two variants of a result as a sentence of its own. It returns "" if c is
+// nil or has no ratio.
+func StateComparison(r *report.Report, result *answer.Result, c *answer.Comparison) string {
+	if !hasFigure(c) {
 		return ""
 	}
-	label := "Trade-off"
-	ids := answer.VariantsOf(result.UndecidedFor(answer.ReasonTradeOff))
-	if len(ids) > 2 {
-		label += " between " + listVariants(r, ids)
+	w := writer{Report: r, namer: newNamerAmong(r, []string{c.Variant, c.Baseline}), result: result}
+	return w.figure(c)
+}
+
+// StateDeclared words the comparisons that the design of a result declares, except for its deciding pair.
+func StateDeclared(r *report.Report, result *answer.Result) []string {
+	var sentences []string
+	for _, c := range result.Declared {
+		if !result.IsPair(&c) {
+			sentences = append(sentences, StateComparison(r, result, &c))
+		}
 	}
-	change := func(c *answer.Comparison) string { return phrase.Change(c) + LoadOf(r, result, c) }
-	return fmt.Sprintf("%s: compared with %s, %s %s, but %s.",
-		label, nameInAdvice(r, row.Gain.Baseline), nameInAdvice(r, row.Variant), change(row.Gain), change(row.Loss))
+	return sentences
 }
 
 // StateHiddenDifference words the largest difference that the primary metric of a result hides, unless
 // the advice has already taken care of it. It returns "" if there is none.
-func StateHiddenDifference(result *answer.Result) string {
+func StateHiddenDifference(r *report.Report, result *answer.Result) string {
 	if result.MainTradeOff() != nil {
 		return ""
 	}
@@ -130,7 +194,7 @@ func StateHiddenDifference(result *answer.Result) string {
 			loser = c.Baseline
 		}
 		if !result.Avoids(loser) && !result.Avoids(c.Variant) {
-			return "In addition, " + phrase.Comparison(&c) + "."
+			return StateComparison(r, result, &c)
 		}
 	}
 	return ""

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/humanize"
@@ -17,10 +16,11 @@ import (
 )
 
 // ExplainUnexercised has a sentence for each counter that the load of a result did not raise, and
-// for each value that is large enough or too small. It returns "" if the load exercised all settings.
-func ExplainUnexercised(r *report.Report, result *answer.Result) string {
+// for each value that is large enough or too small. It returns nil if the load exercised all settings.
+func ExplainUnexercised(r *report.Report, result *answer.Result) []string {
 	var sentences, counters []string
 	subjects := map[string][]string{}
+	observed := map[string]string{}
 	for _, u := range result.Unexercised {
 		if u.IsTooSmall {
 			if sentence := describeTooSmall(r, &u); !slices.Contains(sentences, sentence) {
@@ -34,21 +34,35 @@ func ExplainUnexercised(r *report.Report, result *answer.Result) string {
 		}
 		if subjects[u.Lacks] == nil {
 			counters = append(counters, u.Lacks)
+			observed[u.Lacks] = observation(r, &u)
 		}
-		names := []string{u.Setting}
+		name := u.Setting
 		if result.Kind != answer.NotExercised { // other values of the setting may have a verdict
-			names = shortNames(r, u.Variants[1:])
+			name = newNamer(r, result).list(u.Variants[1:], humanize.List)
 		}
-		if !slices.Contains(subjects[u.Lacks], names[0]) {
-			subjects[u.Lacks] = append(subjects[u.Lacks], names...)
+		if !slices.Contains(subjects[u.Lacks], name) {
+			subjects[u.Lacks] = append(subjects[u.Lacks], name)
 		}
 	}
 
 	for _, counter := range counters {
 		sentences = append(sentences, fmt.Sprintf("No advice on %s: %s.",
-			humanize.List(subjects[counter]), results.EvidenceOf(counter).Observed))
+			humanize.List(subjects[counter]), observed[counter]))
 	}
-	return strings.Join(sentences, " ")
+	return sentences
+}
+
+// observation says what the counters have shown, as a clause. They cover only the window, but the table counts
+// the appends that exceeded the message-size limit at any time.
+func observation(r *report.Report, u *answer.Unexercised) string {
+	hadOversized := func(id string) bool {
+		metrics := r.Variant(id).Metrics
+		return metrics[results.MetricRetriedAppends].Center+metrics[results.MetricDroppedAppends].Center > 0
+	}
+	if slices.ContainsFunc(u.Variants, hadOversized) {
+		return "after the warm-up, " + results.EvidenceOf(u.Lacks).Observed
+	}
+	return results.EvidenceOf(u.Lacks).Observed
 }
 
 // unexercisedValues returns the values that the load cannot tell apart.
@@ -78,7 +92,7 @@ func describeLargeEnough(r *report.Report, result *answer.Result, u *answer.Unex
 	otherAxes := xslices.Without(r.ComparedAxes(result), u.Setting)
 	conditions := phrase.Join(" and ", "this load", r.Variant(u.Variants[0]).Variant.Key(otherAxes...).Flags())
 	return fmt.Sprintf("With %s, %s is large enough: %s.",
-		conditions, unexercisedValues(r, u)[0].Flag(), results.EvidenceOf(u.Lacks).Observed)
+		conditions, unexercisedValues(r, u)[0].Flag(), observation(r, u))
 }
 
 // ExplainSnapshots names the settings that did not apply to the snapshots that the variants of some

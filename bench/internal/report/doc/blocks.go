@@ -73,11 +73,15 @@ func (c Conclusions) isEmpty(Detail) bool { return len(c) == 0 }
 type Conclusion struct {
 	Conditions []string // empty if it always holds
 	Text       string
+	Remarks    []string // qualify Text, each in a paragraph of its own
 	Reasons    []string // shown only on a page, on demand
 }
 
 // String returns the conclusion as a single line, without its reasons.
-func (c Conclusion) String() string { return join(": ", c.heading(), c.Text) }
+func (c Conclusion) String() string { return join(": ", c.heading(), c.Statement()) }
+
+// Statement returns the text, followed by the remarks.
+func (c Conclusion) Statement() string { return join(" ", c.Text, join(" ", c.Remarks...)) }
 
 // heading lists the first few conditions, each of which may contain commas.
 func (c Conclusion) heading() string {

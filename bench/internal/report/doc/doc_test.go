@@ -43,7 +43,6 @@ func everyBlock(s func(string) string) Document {
 		Groups: []RowGroup{{Title: s("clients=1"), Axis: "<svg></svg>", Rows: []Row{{
 			ID:        s("v01"),
 			Name:      s("tls=off"),
-			Badge:     s("baseline"),
 			Remark:    s("the default"),
 			Highlight: s("the best"),
 			Cells:     []Cell{{Text: s("2 ms"), Range: s("1–3"), Tone: Bad}},

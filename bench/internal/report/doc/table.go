@@ -160,7 +160,6 @@ type RowGroup struct {
 type Row struct {
 	ID     string // the anchor of a link that expands the row
 	Name   string
-	Badge  string // follows the name
 	Remark string // in small type, below the name
 	// Highlight, if not empty, sets the row off, and tells screen readers why.
 	Highlight string

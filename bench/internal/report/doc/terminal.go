@@ -131,6 +131,9 @@ func (t *terminal) block(b Block) {
 				t.wrap(t.margin, heading+":")
 			}
 			t.paragraph(conclusionMark, c.Text)
+			for _, remark := range c.Remarks {
+				t.paragraph(strings.Repeat(" ", len(conclusionMark)), remark)
+			}
 		}
 	case Note:
 		t.paragraph(terminalMarks[b.Severity], join(" ", b.Label, b.Text))

@@ -96,7 +96,7 @@ func newJSONDocument(r *report.Report) jsonDocument {
 		Warnings:   []jsonWarning{},
 	}
 	for i, result := range r.Answer.Results {
-		out.Results = append(out.Results, newJSONResult(r, result, r.Findings.Conclusion(i)))
+		out.Results = append(out.Results, newJSONResult(r, result, r.Findings.Conclusion(i).Statement()))
 	}
 	if overall := r.Answer.Overall; overall != nil {
 		out.Overall = new(newJSONResult(r, *overall, r.Findings.Overall))

@@ -18,7 +18,7 @@ import (
 
 // OfComparison words the run of a comparison.
 func OfComparison(r *report.Report) report.Findings {
-	f := newFindings(r, func(result *answer.Result) string { return qualify(r, result, Conclude(r, result)) })
+	f := newFindings(r, func(result *answer.Result) string { return Conclude(r, result) })
 	f.Stats = comparisonStats(r)
 	f.Chart = plot.LoadSweep(r)
 	f.Repetitions = suggestRepetitions(r)
@@ -43,7 +43,7 @@ func newFindings(r *report.Report, conclude func(*answer.Result) string) report.
 	f := report.Findings{Failures: failures(r), Incomplete: describeIncomplete(r.Run)}
 	for i := range r.Answer.Results {
 		result := &r.Answer.Results[i]
-		f.Results = append(f.Results, phrase.Join(" ", conclude(result), advice.ExplainSnapshots(r, *result)))
+		f.Results = append(f.Results, qualify(r, result, conclude(result)))
 	}
 	return f
 }

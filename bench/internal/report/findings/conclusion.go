@@ -1,33 +1,38 @@
 package findings
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"raftlab/bench/internal/answer"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/advice"
+	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
+	"raftlab/bench/internal/xslices"
 )
 
-// Conclude states a result of a comparison: first what to do, then the evidence.
+// Conclude states a result of a comparison: the choice and its figure. It returns "" for a result whose remarks
+// say all there is to say.
 func Conclude(r *report.Report, result *answer.Result) string {
 	switch result.Kind {
-	case answer.KeepBaseline, answer.UseGood, answer.AvoidLosers:
-		return concludeAdvice(r, result)
+	case answer.KeepBaseline, answer.UseGood:
+		return advice.Recommend(r, result)
+	case answer.AvoidLosers:
+		return advice.AdviseAgainst(r, result)
+	case answer.TradeOff:
+		return advice.StateTradeOff(r, result)
 	case answer.Inconclusive:
 		return concludeInconclusive(r, result)
 	case answer.NotExercised:
-		return "" // Qualify says why
+		return ""
 	case answer.SingleVariant:
 		return concludeSingleVariant(r, result)
 	case answer.Described:
-		return cmp.Or(advice.StateComparison(r, result, result.Pair), phrase.Capitalize(listValues(r, result))+".")
-	case answer.TradeOff:
-		return concludeTradeOff(r, result)
+		return advice.Describe(r, result)
 	case answer.LoadSweep:
 		return concludeLoadSweep(r, result)
 	default:
@@ -35,24 +40,25 @@ func Conclude(r *report.Report, result *answer.Result) string {
 	}
 }
 
-// qualify completes the conclusion of a result. It names the variants that stall or reject the
-// values, but not other failures, which a report lists separately.
-func qualify(r *report.Report, result *answer.Result, text string) string {
-	text = phrase.Join(" ", text,
-		advice.StateDeclared(r, result), advice.StateHiddenDifference(result), advice.ExplainUnexercised(r, result))
+// qualify adds to the conclusion of a result what its table cannot show. These remarks name the variants that
+// stall or reject the values, but not other failures, which a report lists separately.
+func qualify(r *report.Report, result *answer.Result, text string) doc.Conclusion {
+	limits := describeLimits(r, result)
+	sentences := slices.Concat([]string{text}, limits)
 	if result.Kind == answer.Inconclusive { // lead with what is certain
-		return phrase.Join(" ", concludeLimits(r, result), text)
+		sentences = append(limits, text)
 	}
-	return phrase.Join(" ", text, concludeLimits(r, result))
-}
-
-// concludeAdvice states a result that has variants to use or to avoid.
-func concludeAdvice(r *report.Report, result *answer.Result) string {
-	evidence := advice.StateEvidence(r, result)
-	if evidence == "" {
-		return advice.Recommend(r, result) + ": no other variant handles this load."
+	sentences = xslices.Without(slices.Concat(
+		sentences,
+		advice.StateDeclared(r, result),
+		[]string{advice.StateHiddenDifference(r, result)},
+		advice.ExplainUnexercised(r, result),
+		[]string{advice.ExplainSnapshots(r, *result)},
+	), "")
+	if len(sentences) == 0 {
+		return doc.Conclusion{}
 	}
-	return phrase.Join(" ", advice.Recommend(r, result)+".", advice.DescribeUndecided(r, result), evidence)
+	return doc.Conclusion{Text: sentences[0], Remarks: sentences[1:]}
 }
 
 func concludeNoData(result *answer.Result) string {
@@ -66,16 +72,18 @@ func concludeNoData(result *answer.Result) string {
 	return fmt.Sprintf("No variant has a value for %s.", quantity)
 }
 
-// concludeInconclusive says why a result is inconclusive, and states its deciding pair.
+// concludeInconclusive says why a result is inconclusive, and what has been measured.
 func concludeInconclusive(r *report.Report, result *answer.Result) string {
 	switch pair := result.Pair; {
 	case isTooShort(result):
 		return fmt.Sprintf("Inconclusive: the trials were too short (%s so far). Use a longer --duration.",
 			r.PrimaryValue(result, result.Best))
-	case pair != nil && pair.Ratio.N > 0 && !pair.HasEvidence(): // the figure is all that the user has asked for
-		return advice.StateEvidence(r, result) + " No advice: " + advice.WhyUndecided(r, result) + "."
+	case r.Run.Design.SweepAxis() != "" && phrase.IsRate(results.MetricByKey(result.Metric)) &&
+		pair != nil && pair.Ratio.HasInterval() && pair.Verdict == stats.Inconclusive:
+		return fmt.Sprintf("Throughput reaches %s at %s. Whether it is higher at %s is inconclusive.",
+			r.PrimaryValue(result, result.Best), loadOf(r, result.Best).Flag(), loadOf(r, pair.Variant).FlagValue())
 	}
-	return phrase.Join(" ", "Inconclusive: "+advice.WhyUndecided(r, result)+".", advice.StateEvidence(r, result))
+	return advice.StateInconclusive(r, result)
 }
 
 func concludeSingleVariant(r *report.Report, result *answer.Result) string {
@@ -90,59 +98,19 @@ func concludeSingleVariant(r *report.Report, result *answer.Result) string {
 	return fmt.Sprintf("Measured %s: %s.", m.Quantity, value)
 }
 
-// concludeTradeOff states what each side gains, and leaves the choice to the reader.
-func concludeTradeOff(r *report.Report, result *answer.Result) string {
-	var losers string
-	if advice := advice.Recommend(r, result); advice != "" {
-		losers = advice + "."
-	}
-	switch {
-	case result.MainTradeOff() != nil:
-		return phrase.Join(" ", advice.StateTradeOff(r, result), losers, advice.StateLosses(r, result))
-	case result.Loads > 0:
-		return phrase.Join(" ", "Trade-off: no variant is best under every load and in every respect.", losers,
-			advice.StateEvidence(r, result))
-	case losers == "": // the list includes the deciding pair
-		return "Trade-off: " + listValues(r, result) + "."
-	}
-	return phrase.Join(" ", "Trade-off: "+listValues(r, result)+".", losers, advice.StateEvidence(r, result))
-}
-
-// listValues gives the value of each variant that has not been ruled out, and its change.
-func listValues(r *report.Report, result *answer.Result) string {
-	clauses := []string{r.PrimaryValue(result, result.Baseline) + " with " + r.Variant(result.Baseline).NameInSentence()}
-	choices := slices.DeleteFunc(result.WithoutFailures(), func(c answer.Comparison) bool {
-		return result.Avoids(c.Variant)
-	})
-	for _, c := range choices {
-		value := r.PrimaryValue(result, c.Variant)
-		switch {
-		case c.Ratio.N == 0:
-			clauses = append(clauses, phrase.Comparison(&c))
-			continue
-		case !c.Ratio.HasInterval():
-			clauses = append(clauses, fmt.Sprintf("%s with %s, %s", value, phrase.OrBaseline(c.Name), phrase.Tentative(c.Ratio)))
-			continue
-		}
-		change := phrase.Verdict(c.Ratio)
-		if c.Significant() {
-			change = phrase.Delta(c.Ratio)
-		}
-		if len(choices) == 1 { // several intervals are easier to read in the table
-			change += ", " + phrase.CI(c.Ratio)
-		}
-		clauses = append(clauses, fmt.Sprintf("%s with %s (%s)", value, phrase.OrBaseline(c.Name), change))
-	}
-	return strings.Join(clauses, "; ")
-}
-
 func concludeLoadSweep(r *report.Report, result *answer.Result) string {
-	load := r.Run.Variant(result.Best).Field(r.Run.Design.SweepAxis()).Flag()
+	load := loadOf(r, result.Best).Flag()
+	value := r.PrimaryValue(result, result.Best)
 	switch m := results.MetricByKey(result.Metric); {
 	case !phrase.IsRate(m):
 		return fmt.Sprintf("No load has a significantly lower %s than %s.", m.Quantity, load)
 	case result.Best == result.Variants()[len(result.Variants())-1]:
-		return fmt.Sprintf("Throughput is still rising at %s, the highest load measured.", load)
+		return fmt.Sprintf("Throughput reaches %s at %s, and is still rising.", value, load)
 	}
-	return fmt.Sprintf("Throughput saturates at %s.", load)
+	return fmt.Sprintf("Throughput saturates at %s, with %s.", load, value)
+}
+
+// loadOf returns a variant's value of the setting that a load sweep varies.
+func loadOf(r *report.Report, id string) param.Field {
+	return r.Run.Variant(id).Field(r.Run.Design.SweepAxis())
 }

@@ -1,40 +1,60 @@
 package findings
 
 import (
-	"cmp"
 	"fmt"
-	"strings"
 
 	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/eventscript"
+	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/advice"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
 
-// downtimeHeadline states the downtime of each variant of a result, and the fault if they share it.
+// downtimeHeadline states the downtime of a result's deciding pair, or else of each variant, and the fault if
+// they share it.
 func downtimeHeadline(r *report.Report, result *answer.Result) string {
-	describe := func(v *answer.VariantSummary, fallbackName string) string {
-		downtime := r.FormatDowntime(&v.Variant, func(metric string) stats.Estimate { return v.Metrics[metric] })
-		return phrase.Join(" with ", downtime, cmp.Or(v.Variant.NoteElectionTimeout(v.Key).Flags(), fallbackName))
-	}
-	baseline := r.Variant(result.Baseline)
-	clauses := []string{describe(baseline, "") + formatLeaderless(baseline)}
-	fault := formatFirstEvent(&baseline.Variant)
-	subject := "Downtime after " + fault
+	ids := []string{result.Baseline}
 	for _, c := range result.Comparisons() {
-		if c.Problem != nil {
-			continue
+		if c.Problem == nil {
+			ids = append(ids, c.Variant)
 		}
-		v := r.Variant(c.Variant)
-		clauses = append(clauses, describe(v, answer.TheBaseline))
+	}
+	if pair := result.Pair; pair != nil && pair.Problem == nil {
+		ids = []string{pair.Baseline, pair.Variant}
+	}
+
+	first := r.Variant(ids[0])
+	fault := formatFirstEvent(&first.Variant)
+	subject := "Downtime after " + fault
+	if len(ids) == 1 {
+		return fmt.Sprintf("%s: %s%s.", subject, describeDowntime(r, first), formatLeaderless(first))
+	}
+	var clauses []string
+	for i, name := range advice.NameEach(r, ids...) {
+		v := r.Variant(ids[i])
+		clauses = append(clauses, formatDowntime(r, v)+" with "+name)
 		if formatFirstEvent(&v.Variant) != fault { // the names of the variants have the events
 			subject = "Downtime"
 		}
 	}
-	return fmt.Sprintf("%s: %s.", subject, strings.Join(clauses, "; "))
+	return fmt.Sprintf("%s: %s.", subject, humanize.List(clauses))
+}
+
+func formatDowntime(r *report.Report, v *answer.VariantSummary) string {
+	return r.FormatDowntime(&v.Variant, func(metric string) stats.Estimate { return v.Metrics[metric] })
+}
+
+// describeDowntime formats the downtime of a variant that is shown by itself. It names the failure detector if
+// that has made it shorter than an election timeout, which an expert would otherwise not believe.
+func describeDowntime(r *report.Report, v *answer.VariantSummary) string {
+	if v.Variant.DetectsKilledLeader() {
+		return formatDowntime(r, v) + " with " + param.DetectByConnection.Flag()
+	}
+	return formatDowntime(r, v)
 }
 
 // formatLeaderless returns a clause with the part of the downtime in which there was no leader. It

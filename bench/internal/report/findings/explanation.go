@@ -38,12 +38,11 @@ func OfExplanation(r *report.Report) report.Findings {
 	result := &r.Answer.Results[0]
 	// If the load fails as it is, the usual words name the variants that can handle it.
 	ranksChanges := result.Baseline == r.Run.Design.Groups[0].Baseline && result.Confidence > 0
-	f := newFindings(r, func(*answer.Result) string {
-		if ranksChanges {
-			return phrase.Join(" ", describeBaseline(r, result), concludeExplanation(r, result))
-		}
-		return phrase.Join(" ", suggestTrying(r, result), qualify(r, result, Conclude(r, result)))
-	})
+	f := newFindings(r, func(*answer.Result) string { return Conclude(r, result) })
+	if try := suggestTrying(r, result); try != "" {
+		usual := f.Results[0]
+		f.Results[0] = doc.Conclusion{Text: try, Remarks: append([]string{usual.Text}, usual.Remarks...)}
+	}
 	if result.Remedy != "" {
 		next := NextRequest(r.Run.Request, r.Run.Variant(result.Remedy))
 		f.Next = doc.Command{Purpose: "Go on from there", Line: next.String()}
@@ -51,6 +50,10 @@ func OfExplanation(r *report.Report) report.Findings {
 		f.Repetitions = suggestRepetitions(r)
 	}
 	if ranksChanges {
+		f.Results[0] = doc.Conclusion{ // the table and its notes have the other changes
+			Text:    concludeExplanation(r, result),
+			Remarks: xslices.Without([]string{describeBaseline(r, result), advice.ExplainSnapshots(r, *result)}, ""),
+		}
 		t := changesTable(r, result)
 		f.Tables = []doc.Table{t}
 		f.Lead = doc.InFull(t)
@@ -83,10 +86,9 @@ func concludeExplanation(r *report.Report, result *answer.Result) string {
 	const noSetting = "No setting was shown to help"
 	switch pair := result.Pair; {
 	case result.Remedy != "" && result.Recommends(result.Remedy):
-		return fmt.Sprintf("Use %s, which %s.", pair.Name, phrase.Change(pair))
+		return fmt.Sprintf("Use %s. It %s.", pair.Name, phrase.Change(pair))
 	case result.Remedy != "":
-		return fmt.Sprintf("Try %s, which %s. Another of the settings below may be better still.",
-			pair.Name, phrase.Change(pair))
+		return fmt.Sprintf("Try %s. It %s, but another setting may be better still.", pair.Name, phrase.Change(pair))
 	case result.MainTradeOff() != nil:
 		return advice.StateTradeOff(r, result)
 	case pair != nil && pair.ClearGain() != nil && r.Run.Variant(pair.Variant).ChangesHardware():
@@ -163,22 +165,15 @@ func describeOtherAttempts(r *report.Report, result *answer.Result, isMentioned 
 	if len(others) > 0 {
 		notes = append(notes, "No gain was seen from "+humanize.Alternatives(others)+".")
 	}
-	if text := advice.ExplainUnexercised(r, &withheld); text != "" {
-		notes = append(notes, text)
-	}
-	return notes
+	return append(notes, advice.ExplainUnexercised(r, &withheld)...)
 }
 
 func formatGain(c *answer.Comparison) string {
-	switch {
-	case c.IsBound:
-		return phrase.Delta(c.Ratio) + " " + phrase.Bound(c)
-	case c.Significant():
-		return phrase.Delta(c.Ratio) + " " + phrase.DeltaBounds(c.Ratio)
-	case c.Ratio.HasInterval():
-		return string(c.Verdict) + " " + phrase.DeltaBounds(c.Ratio)
+	change := string(c.Verdict)
+	if c.Significant() {
+		change = phrase.Delta(c.Ratio)
 	}
-	return string(c.Verdict)
+	return phrase.Join(" ", change, phrase.Bound(c), phrase.DeltaBounds(c.Ratio))
 }
 
 // sideEffects states the changes in other metrics that the primary one does not suggest.

@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/advice"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/kv/setting"
@@ -47,11 +47,10 @@ func failures(r *report.Report) []string {
 	return lines
 }
 
-// concludeLimits names the variants of a result that stall or reject the values, in one sentence. It
-// returns "" if there are none.
-func concludeLimits(r *report.Report, result *answer.Result) string {
+// describeLimits names the variants of a result that stall or reject the values, in a sentence for each limit.
+func describeLimits(r *report.Report, result *answer.Result) []string {
 	var limits []results.Limit
-	names := map[results.Limit][]string{}
+	keys := map[results.Limit][]param.Key{}
 	for _, id := range result.Variants() {
 		v := r.Variant(id)
 		if v.Limit == nil {
@@ -60,31 +59,28 @@ func concludeLimits(r *report.Report, result *answer.Result) string {
 		if !slices.Contains(limits, *v.Limit) {
 			limits = append(limits, *v.Limit)
 		}
-		names[*v.Limit] = append(names[*v.Limit], nameAtLimit(r, result, v))
+		keys[*v.Limit] = append(keys[*v.Limit], keyAtLimit(r, result, v))
 	}
-	if len(limits) == 0 {
-		return ""
-	}
-	var clauses []string
+	var sentences []string
 	for _, limit := range limits {
-		subject := humanize.ShortList(names[limit], phrase.MaxNamed)
-		clause := subject + " " + phrase.Limit(&limit, len(names[limit]))
+		subject := advice.List(keys[limit], func(names []string) string { return humanize.ShortList(names, phrase.MaxNamed) })
+		text := phrase.StartWithName(subject) + " " + phrase.Limit(&limit, len(keys[limit]))
 		if limit.AppendSize > 0 {
-			clause += fmt.Sprintf(", which append-size=%s avoids", setting.Size(limit.AppendSize))
+			text += fmt.Sprintf(", which append-size=%s avoids", setting.Size(limit.AppendSize))
 		}
-		clauses = append(clauses, clause)
+		sentences = append(sentences, text+".")
 	}
-	return strings.Join(clauses, "; ") + "."
+	return sentences
 }
 
-// nameAtLimit names a variant that has a limit. A name omits what the variant shares with its baseline,
+// keyAtLimit identifies a variant that has a limit. Its key omits what the variant shares with its baseline,
 // so this adds an append-size that causes a stall, if the result also has other values of it.
-func nameAtLimit(r *report.Report, result *answer.Result, v *answer.VariantSummary) string {
+func keyAtLimit(r *report.Report, result *answer.Result, v *answer.VariantSummary) param.Key {
 	axis := param.AppendSize.Name
 	differs := func(id string) bool { return r.Run.Variant(id).Params[axis] != v.Variant.Params[axis] }
 	key := v.Key
 	if v.Limit.AppendSize > 0 && !key.Has(axis) && slices.ContainsFunc(result.Variants(), differs) {
 		key = slices.Concat(key, v.Variant.Key(axis))
 	}
-	return cmp.Or(key.Flags(), "The baseline")
+	return key
 }

@@ -31,7 +31,8 @@ func OfGate(r *report.Report) report.Findings {
 		Sections:   []doc.Section{{ID: "loads", Title: "Change by load", Detail: doc.Full, Blocks: []doc.Block{t}}},
 	}
 	for i := range r.Answer.Results {
-		f.Results = append(f.Results, concludeGated(r, &r.Answer.Results[i]))
+		result := &r.Answer.Results[i]
+		f.Results = append(f.Results, qualify(r, result, concludeGated(r, result)))
 	}
 	if repetitions := suggestRepetitions(r); repetitions > 0 {
 		f.Repetitions = max(repetitions, minSuggestedRepetitions)
@@ -42,9 +43,9 @@ func OfGate(r *report.Report) report.Findings {
 // concludeGated states the comparisons under one load.
 func concludeGated(r *report.Report, result *answer.Result) string {
 	if result.Kind != answer.Gated {
-		return qualify(r, result, Conclude(r, result))
+		return Conclude(r, result)
 	}
-	return qualify(r, result, phrase.Comparisons(result.Comparisons())+".")
+	return phrase.Comparisons(result.Comparisons()) + "."
 }
 
 // gateStats shows the status of a gate, and the number that decided it if there is one.

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/answer"
+	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
@@ -71,5 +72,5 @@ func formatPreciseDelta(ratio stats.Estimate) string {
 	case !ratio.HasInterval():
 		return percent(ratio.Center)
 	}
-	return fmt.Sprintf("%s [%s, %s]", percent(ratio.Center), percent(ratio.Lo), percent(ratio.Hi))
+	return phrase.Join(" ", percent(ratio.Center), humanize.Bounds(percent(ratio.Lo), percent(ratio.Hi)))
 }

@@ -10,6 +10,7 @@ import (
 	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/advice"
 	"raftlab/bench/internal/report/doc"
@@ -27,7 +28,7 @@ func OfLoad(r *report.Report) report.Findings {
 		return OfComparison(r)
 	}
 	conclusion := phrase.Join(" ", "Throughput: "+m.throughput()+".", m.shortfall())
-	f := newFindings(r, func(result *answer.Result) string { return qualify(r, result, conclusion) })
+	f := newFindings(r, func(*answer.Result) string { return conclusion })
 	f.Stats = m.stats(r)
 	f.Next = doc.Command{Purpose: "Explain", Line: r.Run.ExplainCommand}
 	if !r.Run.Complete {
@@ -124,7 +125,11 @@ func (m measurement) incomplete(run *results.Run, hasFailed bool) string {
 func (m measurement) stats(r *report.Report) doc.Stats {
 	list := variantStats(r, m.VariantSummary, results.MetricThroughput)
 	if m.downtime(r) != "" {
-		list = append(list, MetricStat(r, m.VariantSummary, results.MetricDowntime))
+		downtime := MetricStat(r, m.VariantSummary, results.MetricDowntime)
+		if m.Variant.DetectsKilledLeader() {
+			downtime.Subject = param.DetectByConnection.Flag()
+		}
+		list = append(list, downtime)
 	}
 	return list
 }
@@ -153,8 +158,9 @@ func (m measurement) spread() string {
 		return ""
 	}
 	text := fmt.Sprintf("geometric mean of %d", m.Trials)
-	if e := m.Metrics[results.MetricThroughput]; e.Hi > e.Lo {
-		text += fmt.Sprintf(", %s %s ops/s", phrase.IntervalHeading([]stats.Estimate{e}), phrase.Range(e, humanize.Count))
+	e := m.Metrics[results.MetricThroughput]
+	if interval := phrase.Range(e, humanize.Count); interval != "" {
+		text += fmt.Sprintf(", %s %s ops/s", phrase.IntervalHeading([]stats.Estimate{e}), interval)
 	}
 	return text
 }
@@ -164,11 +170,14 @@ func (m measurement) latency() string {
 	var parts []string
 	for _, metric := range results.Percentiles(results.AllOperations) {
 		e := m.Metrics[metric.Key]
+		if results.IsFailedLatency(metric.Key, e.Center) { // and so have all higher ones
+			if metric.Quantile < 1 { // the slowest success stands in for the maximum
+				parts = append(parts, "too many errors for a "+metric.Name)
+			}
+			break
+		}
 		if e.Center > 0 && m.Supports(metric.Key, e) {
 			parts = append(parts, metric.Name+" "+phrase.Estimate(metric, e))
-		}
-		if results.IsFailedLatency(metric.Key, e.Center) { // and so have all higher ones
-			break
 		}
 	}
 	if m.Latency != nil && m.Latency.Failed > 0 {
@@ -182,7 +191,11 @@ func (m measurement) downtime(r *report.Report) string {
 	if m.Metrics[results.MetricDowntime].Center == 0 {
 		return ""
 	}
-	return r.FormatDowntime(&m.Variant, func(metric string) stats.Estimate { return m.Metrics[metric] })
+	text := describeDowntime(r, m.VariantSummary)
+	if m.Variant.DetectsKilledLeader() {
+		text += "; a dead host would take an election timeout"
+	}
+	return text
 }
 
 // shortfall says that an open loop stayed below its rate, or returns "".

@@ -14,12 +14,17 @@ import (
 	"raftlab/bench/internal/report/plot"
 	"raftlab/bench/internal/report/tables"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/warning"
 	"raftlab/bench/internal/stats"
 )
 
 // OfRateCurve words the run of a curve of rates.
 func OfRateCurve(r *report.Report) report.Findings {
-	f := newFindings(r, func(curve *answer.Result) string { return qualify(r, curve, describeRates(r, curve)) })
+	f := newFindings(r, func(curve *answer.Result) string { return describeRates(r, curve) })
+	for i := range f.Results {
+		f.Results[i].Remarks = append(doubtRate(r, &r.Answer.Results[i]), f.Results[i].Remarks...)
+	}
+	f.Stats = rateStats(r)
 	f.Metric = results.MetricThroughput
 	f.Chart = plot.Saturation(r, results.MetricP50) // every report has the one of p99
 	f.Tables = []doc.Table{ratesTable(r)}
@@ -32,32 +37,77 @@ func OfRateCurve(r *report.Report) report.Findings {
 	return f
 }
 
-// describeRates states the last point of a curve before any overload, and the overloaded ones.
-func describeRates(r *report.Report, curve *answer.Result) string {
-	var sustained string
-	var overloaded []string
-	achieved := 0.0
+// highestSustained returns the point of a curve with the highest rate up to which the cluster has kept up without
+// notable failures, or nil if there is none. next is the point above it, or nil.
+func highestSustained(r *report.Report, curve *answer.Result) (sustained, next *answer.VariantSummary) {
+	var points []*answer.VariantSummary
 	for _, id := range curve.Variants() {
-		switch v := r.Variant(id); {
-		case !v.Worked():
-		case v.Overloaded:
-			overloaded = append(overloaded, v.NameInSentence())
-			achieved = max(achieved, v.Metrics[results.MetricThroughput].Center)
-		case len(overloaded) == 0 && v.Variant.Rate() > 0:
-			var figures string
-			for _, metric := range []string{results.MetricThroughput, results.MetricP50, results.MetricP99} {
-				if e, ok := v.Metrics[metric]; ok {
-					figures = phrase.Join(", ", figures, phrase.Metric(metric, e))
-				}
-			}
-			sustained = fmt.Sprintf("At %s: %s.", v.NameInSentence(), figures)
+		// A point without a trial says nothing, and neither does a closed loop.
+		if v := r.Variant(id); v.Variant.Rate() > 0 && (v.Trials > 0 || v.Failed) {
+			points = append(points, v)
 		}
 	}
-	if len(overloaded) == 0 {
-		return cmp.Or(sustained, "No rate has a valid trial.")
+	slices.SortFunc(points, func(a, b *answer.VariantSummary) int { return cmp.Compare(a.Variant.Rate(), b.Variant.Rate()) })
+	for _, v := range points {
+		hasFailures := slices.ContainsFunc(r.Summary.Failures, func(f answer.Failures) bool { return f.Variant == v.Variant.ID })
+		if v.Failed || v.Overloaded || hasFailures {
+			return sustained, v
+		}
+		sustained = v
 	}
-	return phrase.Join(" ", sustained, fmt.Sprintf("The cluster was overloaded at %s, and achieved at most %s ops/s.",
-		humanize.ShortList(overloaded, phrase.MaxNamed), humanize.Count(achieved)))
+	return sustained, nil
+}
+
+// describeRates states the highest rate of a curve that was sustained, with its p99.
+func describeRates(r *report.Report, curve *answer.Result) string {
+	sustained, next := highestSustained(r, curve)
+	switch {
+	case sustained == nil && next == nil:
+		return "No rate has a valid trial."
+	case sustained == nil:
+		return fmt.Sprintf("No rate was sustained, not even %s.", formatRate(next))
+	}
+	text := "The highest sustained rate was " + formatRate(sustained)
+	if next == nil {
+		text = "Every rate was sustained, up to " + formatRate(sustained)
+	}
+	if p99 := tables.MetricCell(sustained, results.MetricP99).Text; p99 != "" {
+		text += ", with a p99 of " + p99
+	}
+	return text + "."
+}
+
+// doubtRate quotes the warning that a simulation may overestimate the highest sustained rate of a curve. It
+// returns nil if there is none.
+func doubtRate(r *report.Report, curve *answer.Result) []string {
+	sustained, _ := highestSustained(r, curve)
+	for _, w := range r.Summary.Warnings {
+		if w.Kind == warning.OptimisticRate && sustained != nil && slices.Contains(w.Variants, sustained.Variant.ID) {
+			return []string{"However, " + w.Fact() + "."}
+		}
+	}
+	return nil
+}
+
+// formatRate formats the rate that a variant offers.
+func formatRate(v *answer.VariantSummary) string { return humanize.Count(v.Variant.Rate()) + " ops/s" }
+
+// rateStats shows the highest sustained rate and its p99, for as many curves as fit into a row.
+func rateStats(r *report.Report) doc.Stats {
+	if 2*len(r.Answer.Results) > statsPerRow {
+		return nil
+	}
+	var list doc.Stats
+	for i := range r.Answer.Results {
+		if v, _ := highestSustained(r, &r.Answer.Results[i]); v != nil {
+			rate := doc.Stat{Name: "Highest sustained rate", Value: humanize.Count(v.Variant.Rate()), Unit: "ops/s"}
+			if len(r.Answer.Results) > 1 {
+				rate.Subject = r.Heading(&r.Answer.Results[i])
+			}
+			list = append(list, rate, MetricStat(r, v, results.MetricP99))
+		}
+	}
+	return list.Shown()
 }
 
 // ratesTable has a row for each point, and a subheading for each curve if there are several.

@@ -135,13 +135,14 @@ func storesHeadline(r *report.Report, result *answer.Result) string {
 
 // formatStoreRatio formats a ratio as a factor, since stores often differ severalfold.
 func formatStoreRatio(c *answer.Comparison) string {
+	factor := func(ratio float64) string { return fmt.Sprintf("%.2fx", ratio) }
 	switch {
 	case c.Problem != nil:
 		return "has no valid trials"
 	case c.Warning != nil:
 		return "is inconclusive"
 	case !c.Ratio.HasInterval():
-		return fmt.Sprintf("%.2fx", c.Ratio.Center)
+		return factor(c.Ratio.Center)
 	}
-	return fmt.Sprintf("%.2fx [%.2fx, %.2fx]", c.Ratio.Center, c.Ratio.Lo, c.Ratio.Hi)
+	return phrase.Join(" ", factor(c.Ratio.Center), humanize.Bounds(factor(c.Ratio.Lo), factor(c.Ratio.Hi)))
 }

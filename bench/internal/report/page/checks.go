@@ -97,7 +97,7 @@ func warningsBesides(r *report.Report, sentences []string) []string {
 	isQuoted := func(w warning.Warning) bool {
 		if w.Kind == warning.FewRepetitions {
 			return slices.ContainsFunc(r.Answer.Results, func(result answer.Result) bool {
-				return strings.Contains(text, phrase.TooFewRepetitions(result.Repetitions, result.MinRepetitions))
+				return strings.Contains(text, phrase.NeedsRepetitions(result.MinRepetitions))
 			})
 		}
 		return len(w.Variants) > 0 && slices.ContainsFunc(quotable, func(q warning.Warning) bool {
@@ -110,7 +110,7 @@ func warningsBesides(r *report.Report, sentences []string) []string {
 func textsOf(conclusions []doc.Conclusion) []string {
 	var texts []string
 	for _, c := range conclusions {
-		texts = append(texts, c.Text)
+		texts = append(texts, c.Statement())
 	}
 	return texts
 }
@@ -244,5 +244,5 @@ func ControlCheck(summary *answer.Summary) string {
 	if control == nil || !control.Ratio.Equivalent() {
 		return ""
 	}
-	return fmt.Sprintf("A/A control: %s (%s).", phrase.Equivalence(control.Ratio), phrase.CI(control.Ratio))
+	return "A/A control: " + phrase.Equivalence(control.Ratio) + "."
 }

@@ -26,11 +26,16 @@ func Sections(r *report.Report) []doc.Section { return runSections(r, 1) }
 // nothing to say.
 func runSections(r *report.Report, numRuns int) []doc.Section {
 	maxRows := maxTableRows / numRuns
+	details := []doc.Section{plot.SequenceSection(r), latencySection(r)}
+	if r.Findings.Chart != nil { // the curve that the run asks for precedes the diagram
+		slices.Reverse(details)
+	}
 	return slices.Concat(
 		[]doc.Section{doc.InFull(Violations(r.Run)), resultSection(r)},
 		[]doc.Section{tables.CeilingSection(r), plot.LagSection(r), plot.TimelinesSection(r)},
 		plot.CurveSections(r, false),
-		[]doc.Section{plot.SequenceSection(r), latencySection(r), tables.ResourcesSection(r)},
+		details,
+		[]doc.Section{tables.ResourcesSection(r)},
 		r.Findings.Sections,
 		[]doc.Section{
 			tables.BriefSection(r, maxRows),

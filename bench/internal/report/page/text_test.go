@@ -37,7 +37,7 @@ func TestWithheldVerdictIsNotRepeated(t *testing.T) {
 	run.Trials = run.Trials[:4]
 	run.Warnings.Add(warning.FewRepetitions.New("needed", 4, "repetitions", 2))
 	unwrapped := reporttest.Unwrap(reporttest.RenderText(t, reporttest.NewReport(run)))
-	assert.Equal(t, 1, strings.Count(unwrapped, "this run has 2"))
+	assert.Equal(t, 1, strings.Count(unwrapped, "at least 4"))
 }
 
 // Warnings name variants by their settings.

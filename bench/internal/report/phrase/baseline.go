@@ -2,6 +2,7 @@ package phrase
 
 import (
 	"cmp"
+	"strings"
 
 	"raftlab/bench/internal/answer"
 )
@@ -18,4 +19,12 @@ func InSentence(label string) string {
 		return answer.TheBaseline
 	}
 	return label
+}
+
+// StartWithName adapts a sentence that starts with the name of a variant. Settings keep their lower case.
+func StartWithName(sentence string) string {
+	if strings.HasPrefix(sentence, answer.TheBaseline) {
+		return Capitalize(sentence)
+	}
+	return sentence
 }

@@ -2,6 +2,7 @@ package phrase
 
 import (
 	"fmt"
+	"strings"
 
 	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/humanize"
@@ -13,7 +14,7 @@ import (
 const MaxNamed = 3
 
 // Comparison states the verdict of a comparison as a clause, such as
-// "batching=none lowers throughput (-41%, 95% CI [-47%, -34%])".
+// "batching=none lowers throughput by 41% (95% CI [-47%, -34%])".
 func Comparison(c *answer.Comparison) string {
 	name := OrBaseline(c.Name)
 	switch {
@@ -26,30 +27,58 @@ func Comparison(c *answer.Comparison) string {
 	case !c.HasEvidence():
 		return name + " needs more repetitions for a verdict"
 	case c.Significant(), c.Verdict == stats.Worse: // a gate can fail on a smaller loss
-		return name + " " + Change(c)
+		return Aside(name+" "+Change(c), CI(c.Ratio))
 	case c.Ratio.Equivalent():
-		return fmt.Sprintf("%s is %s (%s)", name, Equivalence(c.Ratio), CI(c.Ratio))
+		return Aside(name+" is "+Equivalence(c.Ratio), CI(c.Ratio))
 	}
-	return fmt.Sprintf("%s is inconclusive (%s)", name, CI(c.Ratio))
+	return Aside(name+" is inconclusive", CI(c.Ratio))
 }
 
-// Change states a significant comparison without its subject: "lowers throughput (-41%, 95% CI
-// [-47%, -34%])", or "raises downtime (4.6x or worse)".
+// Change states a significant comparison without its subject: "lowers throughput by 41%", or "raises downtime
+// at least 4.6x".
 func Change(c *answer.Comparison) string {
-	verb := "raises"
-	if c.Ratio.Center < 1 {
-		verb = "lowers"
+	quantity := results.MetricByKey(c.Metric).Quantity
+	switch ratio := c.Ratio.Center; {
+	case humanize.IsFactor(ratio):
+		return "raises " + quantity + " " + Magnitude(c)
+	case ratio < 1:
+		return "lowers " + quantity + " by " + Magnitude(c)
 	}
-	size := Join(" ", Delta(c.Ratio), Bound(c))
-	return fmt.Sprintf("%s %s (%s)", verb, results.MetricByKey(c.Metric).Quantity, Join(", ", size, CI(c.Ratio)))
+	return "raises " + quantity + " by " + Magnitude(c)
+}
+
+// Magnitude formats the size of a comparison's change without its sign: "41%", "2.3x" or "at least 2.3x".
+func Magnitude(c *answer.Comparison) string {
+	size := strings.TrimLeft(Delta(c.Ratio), "+-")
+	if c.IsBound {
+		return "at least " + size
+	}
+	return size
+}
+
+// Relation says how the variant of a comparison relates to its baseline, so that it can follow "throughput is":
+// "41% lower", or "2.3x as high". conjunction is the word that would introduce the baseline.
+func Relation(c *answer.Comparison) (relation, conjunction string) {
+	switch ratio := c.Ratio.Center; {
+	case Delta(c.Ratio) == humanize.Delta(1):
+		return "the same", "as"
+	case humanize.IsFactor(ratio):
+		return Magnitude(c) + " as high", "as"
+	case ratio < 1:
+		return Magnitude(c) + " lower", "than"
+	}
+	return Magnitude(c) + " higher", "than"
 }
 
 // Tentative formats a ratio that has too few repetitions for an interval: "+67% (one trial)".
-func Tentative(ratio stats.Estimate) string {
+func Tentative(ratio stats.Estimate) string { return Aside(Delta(ratio), Trials(ratio)) }
+
+// Trials counts the trials behind each side of a ratio: "one trial", or "3 trials".
+func Trials(ratio stats.Estimate) string {
 	if ratio.N == 1 {
-		return Delta(ratio) + " (one trial)"
+		return "one trial"
 	}
-	return fmt.Sprintf("%s (%d trials)", Delta(ratio), ratio.N)
+	return humanize.Plural(ratio.N, "trial")
 }
 
 // Bound returns what follows the ratio of a comparison if that is only a bound, such as "or worse",
@@ -68,12 +97,6 @@ func Comparisons(comparisons []answer.Comparison) string {
 		clauses = append(clauses, Comparison(&comparisons[i]))
 	}
 	return humanize.ShortList(clauses, MaxNamed)
-}
-
-// Effect formats the change in a comparison's metric: "-86% throughput (95% CI [-88%,
-// -85%])".
-func Effect(c *answer.Comparison) string {
-	return fmt.Sprintf("%s %s (%s)", Delta(c.Ratio), results.MetricByKey(c.Metric).Quantity, CI(c.Ratio))
 }
 
 // Verdict returns one of the three verdicts on a ratio.

@@ -82,13 +82,13 @@ func Metric(metric string, e stats.Estimate) string {
 }
 
 // Range formats the bounds of an estimate, without repeating their unit: "6–9 ms". It returns
-// "" if there is no interval.
+// "" if there is no interval, or if its ends print alike.
 func Range(e stats.Estimate, format func(float64) string) string {
-	if e.Hi <= e.Lo {
-		return ""
-	}
 	lo := format(e.Lo)
 	hi := format(e.Hi)
+	if e.Hi <= e.Lo || lo == hi {
+		return ""
+	}
 	if number, unit, _ := strings.Cut(lo, " "); unit != "" && strings.HasSuffix(hi, " "+unit) {
 		lo = number
 	}
@@ -99,7 +99,7 @@ func Range(e stats.Estimate, format func(float64) string) string {
 func Delta(ratio stats.Estimate) string { return humanize.Delta(ratio.Center) }
 
 // DeltaBounds formats the interval of a ratio in the notation of its center: "[-88%, -85%]"
-// or "[2.0x, 2.6x]". It returns "" if there is no interval.
+// or "[2.0x, 2.6x]". It returns "" if there is no interval, or if its ends print alike.
 func DeltaBounds(ratio stats.Estimate) string {
 	if !ratio.HasInterval() {
 		return ""
@@ -107,13 +107,14 @@ func DeltaBounds(ratio stats.Estimate) string {
 	return humanize.DeltaBounds(ratio.Center, ratio.Lo, ratio.Hi)
 }
 
-// CI formats the interval of a ratio with its label: "95% CI [-88%, -85%]". It returns "" if there is
-// no interval.
-func CI(ratio stats.Estimate) string {
-	if !ratio.HasInterval() {
+// CI labels the [DeltaBounds] of a ratio, if it has any: "95% CI [-88%, -85%]".
+func CI(ratio stats.Estimate) string { return labelCI(DeltaBounds(ratio)) }
+
+func labelCI(bounds string) string {
+	if bounds == "" {
 		return ""
 	}
-	return CILabel + " " + DeltaBounds(ratio)
+	return CILabel + " " + bounds
 }
 
 // Count formats a number of things: "12.3k".

@@ -24,3 +24,11 @@ func Capitalize(text string) string {
 	}
 	return strings.ToUpper(text[:1]) + text[1:]
 }
+
+// Aside appends an aside to a text in parentheses, unless it is empty.
+func Aside(text, aside string) string {
+	if aside == "" {
+		return text
+	}
+	return text + " (" + aside + ")"
+}

@@ -59,8 +59,12 @@ func SlowStarts(starts stats.OutlierCounts) string {
 
 // TooFewRepetitions says that n repetitions are fewer than a confidence interval needs.
 func TooFewRepetitions(n, needed int) string {
-	return fmt.Sprintf("a confidence interval needs at least %d valid repetitions, and this run has %d",
-		needed, n)
+	return fmt.Sprintf("a confidence interval %s, and this run has %d", NeedsRepetitions(needed), n)
+}
+
+// NeedsRepetitions is the predicate of every sentence that asks for more repetitions.
+func NeedsRepetitions(needed int) string {
+	return fmt.Sprintf("needs at least %d valid repetitions", needed)
 }
 
 // Limit returns the predicate of a sentence whose subject is the given number of variants.

@@ -111,13 +111,6 @@ func requestsTake(path stage.Path, subset stage.Subset) string {
 	return fmt.Sprintf("a %s takes", path)
 }
 
-// LargestStage says how long a subset of the requests takes, and how much of it is one stage. It
-// begins in lower case.
-func LargestStage(subset stage.Subset, part stage.Time, totalNs float64) string {
-	return fmt.Sprintf("%s %s on average, and %s of that is spent %s.", requestsTake(part.Stage.Path(), subset),
-		humanize.Latency(totalNs), humanize.Percent(min(1, part.MeanNs/totalNs)), describeStage(part.Stage).spent)
-}
-
 // Attribution says in which stage the slower of two variants loses its time. slower and faster are their names.
 func Attribution(a *answer.Attribution, slower, faster string) string {
 	extra := a.ExtraLatency
@@ -125,11 +118,10 @@ func Attribution(a *answer.Attribution, slower, faster string) string {
 	if a.Fraction <= 0.5 {
 		fraction = humanize.Percent(a.Fraction)
 	}
-	interval := ""
+	difference := fmt.Sprintf("%s %s longer with %s than with %s",
+		Capitalize(requestsTake(a.Stage.Path(), a.Subset)), humanize.Latency(extra.Center), slower, faster)
 	if extra.HasInterval() {
-		interval = fmt.Sprintf(" (%s [%s, %s])", CILabel, humanize.Latency(extra.Lo), humanize.Latency(extra.Hi))
+		difference = Aside(difference, labelCI(humanize.Bounds(humanize.Latency(extra.Lo), humanize.Latency(extra.Hi))))
 	}
-	return fmt.Sprintf("%s %s longer with %s than with %s%s. %s of that is spent %s.",
-		Capitalize(requestsTake(a.Stage.Path(), a.Subset)), humanize.Latency(extra.Center),
-		slower, faster, interval, fraction, describeStage(a.Stage).spent)
+	return fmt.Sprintf("%s. %s of that is spent %s.", difference, fraction, describeStage(a.Stage).spent)
 }

@@ -18,7 +18,7 @@ import (
 	"raftlab/bench/internal/testsupport/runtest"
 )
 
-const adviceOfCurveReport = `Use chunk-size=1MiB or 256KiB; avoid 4KiB and 16KiB\.`
+const adviceOfCurveReport = `Use chunk-size=1MiB or 256KiB\. With 1MiB, throughput is 4.1x as high as with 4KiB\.`
 
 func TestCurveInAllFormats(t *testing.T) {
 	r := reporttest.CurveReport()
@@ -28,8 +28,8 @@ func TestCurveInAllFormats(t *testing.T) {
 		assert.Regexp(t, adviceOfCurveReport, output, format)
 	}
 	assert.Regexp(t, "=> "+adviceOfCurveReport, outputs["text"])
-	assert.Regexp(t, `MB/s vs baseline \[95% CI\] leader CPU/MB memory `+
-		`4KiB 6\S+ (██▉|███▏?) -7\d% .* 16KiB .* 256KiB .* equivalent .* 1MiB .* baseline`, outputs["text"])
+	assert.Regexp(t, `MB/s vs baseline \[95% CI\] advice leader CPU/MB memory `+
+		`4KiB 6\S+ █\S+ -7\d% .* avoid .* 16KiB .* avoid .* 256KiB .* equivalent .* use .* 1MiB .* baseline use`, outputs["text"])
 	assert.NotContains(t, outputs["text"], "variant", "the curve replaces the table of variants")
 	for line := range strings.Lines(reporttest.RenderText(t, r)) {
 		assert.LessOrEqual(t, utf8.RuneCountInString(line), doc.TextWidth+1, line)
@@ -46,7 +46,7 @@ func TestCurveInAllFormats(t *testing.T) {
 // Variants that lie on no curve are still compared with the baseline.
 func TestCurveBesideOtherVariants(t *testing.T) {
 	text := reporttest.Unwrap(reporttest.RenderText(t, reporttest.CurveReport("chunking=none")))
-	assert.Regexp(t, `=> Use chunk-size=1MiB or chunk-size=256KiB; avoid chunk-size=4KiB, chunking=none and`, text)
+	assert.Regexp(t, `=> Use chunk-size=1MiB or 256KiB\. `, text)
 	assert.Regexp(t, `variant ops/s .* chunk-size=1MiB .* chunking=none .* By chunk-size `, text)
 	assert.NotRegexp(t, `chunk-size=16KiB \d`, text)
 }
@@ -62,7 +62,7 @@ func TestCurveWithOneWorkingPointIsLeftToTheTable(t *testing.T) {
 	}
 	text := reporttest.Unwrap(reporttest.RenderText(t, reporttest.NewReport(run)))
 	assert.NotContains(t, text, "By chunk-size")
-	assert.Regexp(t, `16KiB [– ]+stalls on appends above 4MiB`, text)
+	assert.Regexp(t, `16KiB [– ]+fails stalls on appends above 4MiB`, text)
 }
 
 // A curve over the load takes the place of the table only if the run compares nothing else.

@@ -48,6 +48,10 @@ func TestSequenceDiagramShowsTheDecidingPair(t *testing.T) {
 	assert.Contains(t, reporttest.RenderHTML(t, r), "A typical put")
 	assert.NotContains(t, reporttest.RenderText(t, r), "A typical put")
 
+	assert.Regexp(t, `(?s)id="messages".*id="latency"`, reporttest.RenderHTML(t, r))
+	r.Findings.Chart = plot.PercentileChart(uniformReport(time.Millisecond))
+	assert.Regexp(t, `(?s)id="latency".*id="messages"`, reporttest.RenderHTML(t, r), "the curve of a run comes first")
+
 	r.RecordedTrial(baseline.ID).Appends.Writes = 125
 	panels := plot.SequenceDiagrams(r)[0].Panels
 	assert.Contains(t, panels[0].Subtitle, ", 12.5 writes per append")

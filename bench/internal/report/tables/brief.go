@@ -95,10 +95,6 @@ func fillVariantsTable(
 	columns := slices.DeleteFunc(list.Columns, func(c column) bool { return slices.Contains(joinMetrics, c.Key) })
 
 	t = newVariantsTable(r, all, axes, columns)
-	if hasLimits {
-		t.Columns[len(t.Columns)-1].Numeric = false
-	}
-
 	isComplete = true
 	var keys []param.Key // of the rows that are not subheadings
 	for _, group := range list.Groups {
@@ -139,8 +135,10 @@ func newVariantsTable(r *report.Report, all []answer.Result, axes []string, colu
 	if slices.ContainsFunc(all, hasIntervals) {
 		ranges.Priority = doc.Redundant
 	}
-	for _, c := range columns[1:] {
-		t.SetPriority(priorityOf(r, c.Key), c.Name)
+	for i, c := range columns[1:] {
+		own := &t.Columns[len(axes)+3+i]
+		own.Priority = priorityOf(r, c.Key)
+		own.Numeric = c.Key != adviceKey && c.Key != limitKey
 	}
 	return t
 }
@@ -149,7 +147,7 @@ func newVariantsTable(r *report.Report, all []answer.Result, axes []string, colu
 // the advice is essential.
 func priorityOf(r *report.Report, key string) doc.Priority {
 	switch {
-	case key == deltaKey, key == limitKey, key == results.MetricFailedOps,
+	case key == deltaKey, key == adviceKey, key == limitKey, key == results.MetricFailedOps,
 		strings.HasSuffix(key, results.MetricP99), isWeighed(r, key):
 		return doc.Essential
 	case key == results.MetricP50, key == results.MetricLeaderCPU:
@@ -161,7 +159,8 @@ func priorityOf(r *report.Report, key string) doc.Priority {
 func (l *variantList) hasLimits() bool { return l.Columns[len(l.Columns)-1].Key == limitKey }
 
 func hasIntervals(result answer.Result) bool {
-	return slices.ContainsFunc(result.Comparisons(), func(c answer.Comparison) bool { return c.Ratio.HasInterval() })
+	showsInterval := func(c answer.Comparison) bool { return phrase.DeltaBounds(c.Ratio) != "" }
+	return slices.ContainsFunc(result.Comparisons(), showsInterval)
 }
 
 // deltaHeading heads a column of changes that are followed by their intervals.
@@ -177,8 +176,8 @@ func (row *variantRow) plainCells(axes []string, columns []column) []string {
 	cells = append(cells, row.Name)
 	for i := range columns {
 		var value Cell
-		if columns[i].Key == limitKey {
-			cells = append(cells, LimitCell(row.VariantSummary).Text)
+		if key := columns[i].Key; key == limitKey || key == adviceKey {
+			cells = append(cells, columns[i].cell(row.VariantSummary).Text)
 			continue
 		}
 		if !row.Failed {

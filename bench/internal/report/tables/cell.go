@@ -48,13 +48,13 @@ func (c *column) cell(v *answer.VariantSummary) Cell {
 // VerdictTones has the tone of each verdict that a report colors.
 var VerdictTones = map[stats.Verdict]doc.Tone{stats.Better: doc.Better, stats.Worse: doc.Worse}
 
-// deltaCell shows the comparison of a variant's row. A baseline that stands in for another one says so.
+// deltaCell shows the comparison of a variant's row, or says that it is the baseline of others.
 func deltaCell(r *report.Report, v *answer.VariantSummary) Cell {
 	id := v.Variant.ID
 	switch result := r.ResultOf(id); {
 	case v.Failed:
 		return Cell{}
-	case id == result.Baseline && id != r.Run.Design.GroupOf(id).Baseline && result.Measured > 1:
+	case id == result.Baseline && result.Measured > 1:
 		return Cell{Text: "baseline"}
 	}
 	return changeCell(r.ComparisonOf(id).OrBestCase())

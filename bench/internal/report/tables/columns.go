@@ -37,6 +37,9 @@ var detailSections = map[results.Placement]string{results.InDetails: sectionMore
 // deltaKey is the key of the "vs baseline" column, which shows a comparison and not a metric.
 const deltaKey = "delta"
 
+// isVerdict reports whether the column says how a variant compares with the others.
+func (c *column) isVerdict() bool { return c.Key == deltaKey || c.Key == adviceKey }
+
 // metricColumns has a column for each of results.Metrics.
 var metricColumns = newMetricColumns()
 
@@ -107,7 +110,7 @@ func resultsByTable(r *report.Report) [][]answer.Result {
 }
 
 // shownColumns returns the columns for which some variant has a value. The primary metric comes first,
-// followed by its delta.
+// followed by its delta and the advice.
 func shownColumns(r *report.Report, primary string) []column {
 	columns := []column{*columnOf(primary)}
 	columns[0].section = ""
@@ -117,7 +120,8 @@ func shownColumns(r *report.Report, primary string) []column {
 	hasLimits := slices.ContainsFunc(r.Summary.Variants, func(v answer.VariantSummary) bool {
 		return LimitCell(&v).Text != ""
 	})
-	all := slices.Concat([]column{deltaColumn(r)}, metricColumns, stageColumns(r), nodeColumns(), []column{limitColumn})
+	comparisons := []column{deltaColumn(r), adviceColumn(r)}
+	all := slices.Concat(comparisons, metricColumns, stageColumns(r), nodeColumns(), []column{limitColumn})
 	for _, c := range all {
 		hasValue := func(v answer.VariantSummary) bool { return c.cell(&v).Text != "" }
 		if c.Key == primary || !slices.ContainsFunc(r.Summary.Variants, hasValue) {
@@ -126,14 +130,14 @@ func shownColumns(r *report.Report, primary string) []column {
 		// Downtime is measured at a fixed rate, so errors say more about it than throughput does.
 		if primary == results.MetricDowntime {
 			switch {
-			case c.Key == deltaKey, c.Key == results.MetricFailedOps, c.Key == results.MetricLeaderless:
+			case c.isVerdict(), c.Key == results.MetricFailedOps, c.Key == results.MetricLeaderless:
 				c.section = ""
 			case !isWeighed(r, c.Key):
 				c.section = cmp.Or(c.section, sectionMore)
 			}
 		}
 		// The load is only the background of a catch-up, unless it clearly differs.
-		if primary == results.MetricCatchUp && c.Key != deltaKey && c.Key != limitKey && !isWeighed(r, c.Key) {
+		if primary == results.MetricCatchUp && !c.isVerdict() && c.Key != limitKey && !isWeighed(r, c.Key) {
 			c.section = cmp.Or(c.section, sectionMore)
 		}
 		if hasLimits && (c.Key == results.MetricP50 || c.Key == results.MetricLeaderCPU) { // limitColumn needs the room
@@ -146,7 +150,7 @@ func shownColumns(r *report.Report, primary string) []column {
 	}
 	// The terminal drops the columns on the right if it runs out of space.
 	isLeading := func(c column) bool {
-		return c.Key == primary || c.Key == deltaKey || slices.Contains(explanatory, c.Key)
+		return c.Key == primary || c.isVerdict() || slices.Contains(explanatory, c.Key)
 	}
 	return slices.Concat(xslices.Filter(columns, isLeading), slices.DeleteFunc(slices.Clone(columns), isLeading))
 }

@@ -64,6 +64,7 @@ func curveTable(r *report.Report, c *answer.Curve) doc.Table {
 		Title:   report.CurveTitle(r, c),
 		Columns: slices.Concat(doc.NumberColumns(c.Setting, primary.Name), doc.TextColumns(""), doc.NumberColumns(heading)),
 	}
+	t.Columns = append(t.Columns, doc.TextColumns(AdviceHeading)...)
 	others := c.Metrics[1:]
 	for _, metric := range others {
 		name := columnOf(metric).Name
@@ -84,7 +85,10 @@ func curveTable(r *report.Report, c *answer.Curve) doc.Table {
 			interval = phrase.Join(" ", delta.Text, delta.Range)
 		}
 		bar := curveBar(c, &p)
-		row := []string{c.Field(&p).Cell(), value.PlainText(), bar, cmp.Or(interval, doc.Missing)}
+		row := []string{c.Field(&p).Cell(), value.PlainText(), bar, cmp.Or(interval, doc.Missing), ""}
+		if c.IsTuned { // along any other curve, the advice would be about another setting
+			row[len(row)-1] = AdviceCell(r, &v).Text
+		}
 		for _, metric := range others {
 			row = append(row, columnOf(metric).cell(&v).PlainText())
 		}

@@ -3,7 +3,7 @@ package tables
 // The tests are in an external package, because their fixtures import this one.
 var (
 	FormatStageTime  = formatStageTime
-	LimitsHit        = limitsHit
+	LimitsHit        = countLimitsHit
 	MeasuredVariants = measuredVariants
 	RangeHeading     = rangeHeading
 )

@@ -28,7 +28,15 @@ func TestReportComparesEachSizeClass(t *testing.T) {
 	all.Analyze(r)
 	require.NoError(t, page.Digest(r).WriteText(&text))
 	assert.Contains(t, text.String(), "p99 vs baseline")
-	assert.Regexp(t, `lanes=b\n +small .* 2 ms.* (2\.0x|\+100%) +\[.*\n +large .* 100 ms.* equivalent`, text.String())
+	assert.Regexp(t, `lanes=b\n +small .* 2 ms.* (2\.0x|\+100%).*\n +large .* 100 ms.* equivalent`, text.String())
+}
+
+func TestWithheldValueHasNoChange(t *testing.T) {
+	r := &report.Report{Run: runtest.Planned(runtest.WithSizes(results.MetricP99))}
+	all.Analyze(r)
+	require.NotNil(t, r.ComparisonOf("v02").ForOperation("large"), "there is a change to withhold")
+	rows := tables.Operations(r, 2).Rows
+	assert.Regexp(t, `^large .* – 0 ns +$`, strings.Join(rows[len(rows)-1], " "), "the maximum is the last value")
 }
 
 // The main table has no room for the interval of the median, but the details of each type have.

@@ -12,6 +12,7 @@ import (
 	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
+	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/xslices"
 )
@@ -53,12 +54,28 @@ func resourcesBlock(r *report.Report) doc.Block {
 		doc.TextColumns("limits hit"),
 	)
 	columns[1].Priority = doc.Minor
-	return resourcesTable(r, columns, func(v *answer.VariantSummary) []string {
+	common := commonLimits(report.WorkingVariants(r))
+	t := resourcesTable(r, columns, func(v *answer.VariantSummary) []string {
 		busiest := busiestResource(v)
-		if !onlyCatchUps {
+		if busiest != "" && !onlyCatchUps {
 			busiest += utilizationPeriod(v)
 		}
-		return []string{busiest, writesPerFsync(v), longestRPC(v), limitsHit(v)}
+		own := xslices.Filter(limitsHit(v), func(name string) bool { return !slices.Contains(common, name) })
+		return []string{busiest, writesPerFsync(v), longestRPC(v), strings.Join(own, ", ")}
+	})
+	if len(common) > 0 {
+		t.Notes = []string{"Limits hit by every variant: " + strings.Join(common, ", ")}
+	}
+	return t
+}
+
+// commonLimits returns the [limitsHit] that some variants share, which do not tell them apart.
+func commonLimits(variants []*answer.VariantSummary) []string {
+	if len(variants) == 0 {
+		return nil
+	}
+	return xslices.Filter(limitsHit(variants[0]), func(name string) bool {
+		return xslices.All(variants, func(v *answer.VariantSummary) bool { return slices.Contains(limitsHit(v), name) })
 	})
 }
 
@@ -91,13 +108,17 @@ func resourcesTable(r *report.Report, columns []doc.Column, cellsOf func(*answer
 	return t
 }
 
+// minNotableUtilization is the utilization below which a resource explains nothing, even if it is the busiest.
+const minNotableUtilization = 0.25
+
 // busiestResource names the resource of a variant that had the highest utilization, for a table cell:
-// "link 1→2 98%". It returns "" if none is known.
+// "link 1→2 98%". It returns "" if none is known, or if all were nearly idle.
 func busiestResource(v *answer.VariantSummary) string {
-	if len(v.Utilization) == 0 {
+	busy := xslices.Filter(v.Utilization, func(u results.Utilization) bool { return u.Busy >= minNotableUtilization })
+	if len(busy) == 0 {
 		return ""
 	}
-	return formatUtilization(slices.MaxFunc(v.Utilization, func(a, b results.Utilization) int {
+	return formatUtilization(slices.MaxFunc(busy, func(a, b results.Utilization) int {
 		return cmp.Compare(a.Busy, b.Busy)
 	}))
 }
@@ -129,7 +150,7 @@ func Resources(v *answer.VariantSummary) doc.Properties {
 		{Name: "Utilization", Value: strings.Join(utilizations, ", ") + utilizationPeriod(v)},
 		{Name: "WAL", Value: groupCommit},
 		{Name: "Longest RPC", Value: longestRPC(v)},
-		{Name: "Limits hit", Value: limitsHit(v)},
+		{Name: "Limits hit", Value: countLimitsHit(v)},
 	}
 	items = xslices.Filter(items, func(p doc.Property) bool { return p.Value != "" })
 	return doc.Properties{Layout: doc.Aligned, Items: items}
@@ -182,17 +203,20 @@ func onlySplits(limit string, v *answer.VariantSummary) bool {
 	return false
 }
 
-// limitsHit says how often each limit delayed or rejected something.
-func limitsHit(v *answer.VariantSummary) string {
+// limitsHit returns the names of the limits that delayed or rejected something, in alphabetical order.
+func limitsHit(v *answer.VariantSummary) []string {
+	return xslices.Filter(slices.Sorted(maps.Keys(v.LimitsHit)), func(name string) bool { return !onlySplits(name, v) })
+}
+
+// countLimitsHit says how often a variant reached each of its [limitsHit].
+func countLimitsHit(v *answer.VariantSummary) string {
 	var parts []string
-	for _, name := range slices.Sorted(maps.Keys(v.LimitsHit)) {
-		switch times := v.LimitsHit[name]; {
-		case onlySplits(name, v):
-		case times == 1:
-			parts = append(parts, name+" (once)")
-		default:
-			parts = append(parts, fmt.Sprintf("%s (%s times)", name, humanize.Integer(times)))
+	for _, name := range limitsHit(v) {
+		times := "once"
+		if n := v.LimitsHit[name]; n > 1 {
+			times = humanize.Integer(n) + " times"
 		}
+		parts = append(parts, phrase.Aside(name, times))
 	}
 	return strings.Join(parts, ", ")
 }

@@ -57,11 +57,20 @@ func TestComparisonNamesTheBusiestResources(t *testing.T) {
 	page := reporttest.VisibleText(reporttest.RenderHTML(t, r))
 	for _, text := range []string{reporttest.RenderText(t, r), page} {
 		assert.Contains(t, reporttest.Unwrap(text), "variant busiest resource writes/fsync limits hit "+
-			"batching=greedy CPU 97% 12 – batching=none link 1→2 99% – grpc-window (2,000 times)")
+			"batching=greedy CPU 97% 12 – batching=none link 1→2 99% – grpc-window")
 	}
 	assert.Contains(t, reporttest.RenderHTML(t, r), "CPU 97%, link 1→3 9%", "the details have all resources")
 	assert.Contains(t, reporttest.Unwrap(reporttest.RenderJSON(t, r)),
 		`"peer": 2, "busy": 0.99 } ], "limits_hit": { "chunk-size": 20, "grpc-window": 2000 }`)
+}
+
+func TestComparisonOmitsWhatTellsNoVariantApart(t *testing.T) {
+	r := resourcesReport(resourceUse{cpu: 0.08, waits: 5}, resourceUse{cpu: 0.02, waits: 500})
+	text := reporttest.RenderText(t, r)
+	assert.NotContains(t, text, "busiest")
+	assert.Contains(t, text, "Limits hit by every variant: grpc-window\n")
+	assert.Equal(t, 1, strings.Count(text, "grpc-window"))
+	assert.Contains(t, reporttest.RenderHTML(t, r), "grpc-window (2,000 times)", "the details have the counts")
 }
 
 func TestSplittingIsNotReportedAsALimit(t *testing.T) {

@@ -96,9 +96,6 @@ func expandableTable(r *report.Report, list variantList) doc.ExpandableTable {
 			case v.needsConditions(&group) || row.Name == "":
 				row.Name = cmp.Or(r.Label(v.VariantSummary), r.FullName(v.VariantSummary))
 			}
-			if v.IsBaseline && (rows.Title != "" || rows.Axis != "") {
-				row.Badge = "baseline"
-			}
 			if v.IsGood {
 				row.Highlight = "recommended"
 			}

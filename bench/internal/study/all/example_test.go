@@ -2,7 +2,6 @@ package all_test
 
 import (
 	"fmt"
-	"strings"
 
 	"raftlab/bench/internal/design"
 	"raftlab/bench/internal/results"
@@ -46,12 +45,11 @@ func Example() {
 		v := r.Variant(row.Variant)
 		fmt.Printf("%s: %.0f ops/s, %s\n", v.Name, v.Metrics[results.MetricThroughput].Center, row.Advice)
 	}
-	fmt.Println(strings.ReplaceAll(r.Conclusions()[0].Text, ". ", ".\n"))
+	fmt.Println(r.Conclusions()[0].Text)
 
 	// Output:
 	// design: choose among [v01 v02] by ops/s
 	// batching=greedy: 9147 ops/s, use
 	// batching=none: 5455 ops/s, avoid
-	// Keep batching=greedy; avoid batching=none.
-	// Compared with batching=greedy, batching=none lowers throughput (-40%, 95% CI [-42%, -38%]).
+	// Keep batching=greedy. Its throughput is 68% higher than with none.
 }

@@ -38,12 +38,21 @@ func TestBuiltinExperiments(t *testing.T) {
 			}
 			assert.NotRegexp(t, `  | [:.,;]`, studytest.Wording(t, run), "a name is missing")
 			checkConditions(t, e, run)
+			checkBrevity(t, run)
 			for _, g := range run.Design.Groups {
 				if g.Compares() && !run.Variant(g.Baseline).IsSimulated() {
 					assert.NotNil(t, g.Control, "no A/A control with %v", g.Conditions)
 				}
 			}
 		})
+	}
+}
+
+// checkBrevity checks that the conclusion of each result is no longer than two lines of 80 columns.
+func checkBrevity(t *testing.T, run *results.Run) {
+	t.Helper()
+	for _, c := range studytest.Report(run).Findings.Results {
+		assert.LessOrEqual(t, len(c.Text), 2*(80-len("  => ")), c.Text)
 	}
 }
 
@@ -156,7 +165,7 @@ func TestPeakThroughputOfInterruptedRun(t *testing.T) {
 
 // Without a baseline, being listed first is no reason to recommend a variant.
 func TestFirstVariantIsRecommendedOnlyIfItWins(t *testing.T) {
-	for factor, want := range map[float64]string{0.5: "Use codec=a; avoid codec=b", 1: "Use codec=a or codec=b"} {
+	for factor, want := range map[float64]string{0.5: "Use codec=a.", 1: "Use codec=a or b."} {
 		run := runtest.Comparison(runtest.Throughputs{
 			"codec=a": runtest.Quiet, "codec=b": runtest.Scaled(factor, runtest.Quiet),
 		})
@@ -165,4 +174,17 @@ func TestFirstVariantIsRecommendedOnlyIfItWins(t *testing.T) {
 		}
 		assert.Contains(t, studytest.Wording(t, run), want)
 	}
+}
+
+// The variants of message-limit differ in three settings, none of which the conclusion may repeat.
+func TestConclusionOfMessageLimit(t *testing.T) {
+	run := builtin(t, "message-limit")
+	runtest.EditTrials(run, "", func(t *results.Trial) {
+		t.Response = runtest.Overall(results.Latency{P99Ns: 1e6})
+		if run.Variant(t.Variant).Params["peer-transport"] == "stream" {
+			t.BytesPerS *= 5
+		}
+	})
+	assert.Regexp(t, `^Use peer-transport=stream max-message-size=32KiB chunk-size=32KiB\. `+
+		`It has [\d.]+x the throughput of the baseline\.$`, studytest.Report(run).Conclusions()[0].Statement())
 }

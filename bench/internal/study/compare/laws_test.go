@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
@@ -18,6 +19,7 @@ import (
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/export"
 	"raftlab/bench/internal/report/page"
+	"raftlab/bench/internal/report/tables"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/warning"
 	"raftlab/bench/internal/testsupport/runtest"
@@ -57,13 +59,30 @@ func drawConditions(t *rapid.T) func(runtest.Throughputs) *results.Run {
 	}
 }
 
-var adviceSentence = regexp.MustCompile(`^(?:Trade-off.*\)\. )?(?:(?:Use|Keep) ([^;.:]+))?(?:(?:; a|A)void ([^;.:]+))?`)
+// readAdvice returns the values that the table of a report tells its reader to use and to avoid.
+func readAdvice(r *report.Report) (good, avoid []string) {
+	for _, v := range report.WorkingVariants(r) {
+		switch advice := tables.AdviceCell(r, v).Text; {
+		case advice == "use":
+			good = append(good, v.Variant.Params["conns"])
+		case strings.HasPrefix(advice, "avoid"):
+			avoid = append(avoid, v.Variant.Params["conns"])
+		}
+	}
+	return good, avoid
+}
 
-// readAdvice returns the values that a conclusion tells its reader to use and to avoid.
-func readAdvice(conclusion string) (good, avoid []string) {
-	number := regexp.MustCompile(`\d+`)
-	match := adviceSentence.FindStringSubmatch(conclusion)
-	return number.FindAllString(match[1], -1), number.FindAllString(match[2], -1)
+// A conclusion names the setting once, fits into two lines, and tells to use what the table does.
+func TestConclusionIsBriefAndAgreesWithTheTable(t *testing.T) {
+	choice := regexp.MustCompile(`^(?:Use|Keep) ([^.]+)`)
+	rapid.Check(t, func(t *rapid.T) {
+		r := studytest.Report(drawConditions(t)(drawSpeeds(t, 0.15)))
+		conclusion := r.Conclusions()[0].Text
+		require.Equal(t, 1, strings.Count(conclusion, "conns"), conclusion)
+		require.LessOrEqual(t, len(conclusion), 2*(80-len("  => ")), conclusion)
+		good, _ := readAdvice(r)
+		require.ElementsMatch(t, good, regexp.MustCompile(`\d+`).FindAllString(choice.FindString(conclusion), -1), conclusion)
+	})
 }
 
 // A clear winner is 1.5 times as fast as any other variant, with at most 3% of noise. A copy of it
@@ -75,15 +94,16 @@ func TestCopyOfWinnerWithdrawsNoAdvice(t *testing.T) {
 		newRun := drawConditions(t)
 		winner := rapid.SampledFrom(slices.Sorted(maps.Keys(speeds))).Draw(t, "winner")
 		speeds[winner] = runtest.Scaled(1.5, runtest.Noisy)
-		goodBefore, avoidBefore := readAdvice(studytest.Report(newRun(speeds)).Conclusions()[0].Text)
+		goodBefore, avoidBefore := readAdvice(studytest.Report(newRun(speeds)))
 		require.Equal(t, []string{strings.TrimPrefix(winner, "conns=")}, goodBefore)
 
 		scatter := rapid.SampledFrom([]float64{0, 0.01, 0.15}).Draw(t, "scatter of the copy")
 		for i, speed := range speeds[winner] {
 			speeds["conns=9"] = append(speeds["conns=9"], speed*math.Exp(scatter*float64(1-i%2*2)))
 		}
-		conclusion := studytest.Report(newRun(speeds)).Conclusions()[0].Text
-		good, avoid := readAdvice(conclusion)
+		r := studytest.Report(newRun(speeds))
+		conclusion := r.Conclusions()[0].Text
+		good, avoid := readAdvice(r)
 		require.Equal(t, avoidBefore, avoid, conclusion)
 		if scatter <= 0.01 {
 			require.Equal(t, append(goodBefore, "9"), good, conclusion)
@@ -97,7 +117,7 @@ func TestTableHasTheBoundOfTheAdvice(t *testing.T) {
 	runtest.EditTrials(run, "v01", func(t *results.Trial) { t.Warnings.Add(warning.FollowerBehind.New()) })
 	r := studytest.Report(run)
 	text := strings.Join(strings.Fields(page.Digest(r).Text()), " ")
-	require.Regexp(t, `Use codec=b; avoid codec=a\. .*\(2.0x or better\)\. .* codec=b 2k \S+ 2.0x or better`, text)
+	require.Regexp(t, `Use codec=b\. It has at least 2.0x the .* codec=b 2k \S+ 2.0x or better use`, text)
 
 	// No format gives it an interval.
 	var document, encoded, table strings.Builder
@@ -109,4 +129,16 @@ func TestTableHasTheBoundOfTheAdvice(t *testing.T) {
 	var decoded struct{ Results []answer.Result }
 	require.NoError(t, json.Unmarshal([]byte(encoded.String()), &decoded))
 	require.False(t, decoded.Results[0].Pair.Ratio.HasInterval())
+}
+
+// The column of changes shows only the primary metric, so the advice gives any other reason.
+func TestAdviceGivesTheLossThatTheTableHides(t *testing.T) {
+	half, twice := runtest.Scaled(0.5, runtest.Quiet), runtest.Scaled(2, runtest.Quiet)
+	run := runtest.Comparison(runtest.Throughputs{"a=w": runtest.Quiet, "a=x": half, "a=y": runtest.Quiet, "a=z": twice})
+	r := studytest.Report(runtest.WithTails(run, half, half, runtest.Quiet, twice))
+	var advice []string
+	for _, v := range report.WorkingVariants(r) {
+		advice = append(advice, tables.AdviceCell(r, v).Text)
+	}
+	assert.Equal(t, []string{"trade-off", "avoid", "avoid (p99 2.0x)", "trade-off (p99 4.0x)"}, advice)
 }

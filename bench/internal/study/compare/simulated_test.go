@@ -1,7 +1,6 @@
 package compare_test
 
 import (
-	"regexp"
 	"strings"
 	"testing"
 
@@ -37,19 +36,21 @@ func TestSimulatedVerdicts(t *testing.T) {
 		{opsPerS: map[string]float64{"a=x": 1000, "a=y": 2000}, want: "Use a=y"},
 		{opsPerS: map[string]float64{"a=x": 1000, "a=y": 500}, want: "Keep a=x"},
 		{opsPerS: map[string]float64{"a=x": 1000, "a=y": 1000, "a=z": 2000}, want: "Use a=z"},
-		{opsPerS: map[string]float64{"a=1": 1000, "a=2": 2000, "a=3": 1000}, want: "Use a=2; avoid 1 and 3"},
+		{opsPerS: map[string]float64{"a=1": 1000, "a=2": 2000, "a=3": 1000}, want: "Use a=2. Its throughput is 2.0x as high as with 1"},
 		{opsPerS: map[string]float64{"clients=1": 1000, "clients=2": 1000}, want: "Throughput saturates"},
-		{opsPerS: map[string]float64{"a=x": 1000, "a=y": 1000}, want: "Use a=x or a=y"},
-		{opsPerS: map[string]float64{"a=x": 1000, "a=y": 1060}, want: "Use a=y or a=x"},
-		{opsPerS: map[string]float64{"a=x": 1000, "a=y": 970}, want: "Use a=x or a=y.* only slightly worse"},
-		{opsPerS: map[string]float64{"tls=off": 1000, "tls=on": 1000}, want: "Trade-off"},
+		{opsPerS: map[string]float64{"a=x": 1000, "a=y": 1000}, want: "Use a=x or y. .* at most 1%"},
+		{opsPerS: map[string]float64{"a=x": 1000, "a=y": 1060}, want: "Use a=y or x. .* at most 6%"},
+		{opsPerS: map[string]float64{"a=x": 1000, "a=y": 970}, want: "Use a=x or y. .* at most 3%"},
+		{opsPerS: map[string]float64{"tls=off": 1000, "tls=on": 1000}, want: "Trade-off: .* with tls=on"},
+		{opsPerS: map[string]float64{"read=linearizable": 1000, "read=stale": 500}, want: "Trade-off"},
+		{opsPerS: map[string]float64{"read=follower": 500, "read=linearizable": 1000}, want: "Use read=linearizable"},
 		{
 			opsPerS: map[string]float64{"a=w": 1000, "a=x": 1000, "a=y": 2000, "a=z": 2001},
-			want:    "Use a=y or a=z; avoid a=w and a=x",
+			want:    "Use a=y or z. With y, throughput is 2.0x as high as with w",
 		},
 		{
 			opsPerS: map[string]float64{"a=1": 500, "a=2": 1000, "a=3": 1000, "a=4": 1000},
-			want:    "Use a=2, 3 or 4; avoid 1",
+			want:    "Use a=2, 3 or 4. With 2, ",
 		},
 	} {
 		r := studytest.Report(simulated(tt.opsPerS))
@@ -79,7 +80,7 @@ func TestMeasurementIsShownBesideItsSimulation(t *testing.T) {
 
 	text := strings.Join(strings.Fields(page.Digest(studytest.Report(run)).Text()), " ")
 	assert.Contains(t, text, "topology=multi-process, in real time: => Keep batching=greedy")
-	assert.Contains(t, text, "topology=simulated: => Use batching=greedy or batching=none")
+	assert.Contains(t, text, "topology=simulated: => Use batching=greedy or none")
 	assert.Contains(t, text, "cores=2 for a simulated node")
 	assert.NotContains(t, text, "computing")
 	assert.Contains(t, text, "batching=greedy 200 ops/s 400 ops/s -50%")
@@ -106,5 +107,5 @@ func TestPageOfBatching(t *testing.T) {
 
 	var document strings.Builder
 	require.NoError(t, page.Full(r).WriteHTML(&document))
-	assert.Equal(t, "Append length ranges", regexp.MustCompile(`Append length \w+`).FindString(document.String()))
+	assert.Contains(t, document.String(), "<h3>Log entries per Raft append</h3>")
 }

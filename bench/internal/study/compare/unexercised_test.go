@@ -38,6 +38,7 @@ func TestNoAdviceOnUnexercisedSettings(t *testing.T) {
 		missing      string   // a counter that the nodes lack
 		slow         string   // names of the variants that have half the throughput
 		stalls       string   // name of a variant that stalls
+		retries      string   // the variant that has had appends rejected outside its window
 		want         string
 	}{
 		{name: "small values", source: chunks, want: `^No advice on chunk-size: .* split\.\s*$`},
@@ -48,11 +49,11 @@ func TestNoAdviceOnUnexercisedSettings(t *testing.T) {
 		},
 		{
 			name: "largest value is not reached", source: chunks, counters: split,
-			only: "chunk-size=16KiB", slow: "chunk-size=16KiB", want: `^Use chunk-size=1MiB; .*\]\)\.\s*$`,
+			only: "chunk-size=16KiB", slow: "chunk-size=16KiB", want: `^Use chunk-size=1MiB\. .* with 16KiB\.\s*$`,
 		},
 		{
 			name: "derived value is reached", source: messages, counters: split,
-			slow: "max-message-size=64KiB", want: "^Keep max-message-size=4MiB; avoid 64KiB",
+			slow: "max-message-size=64KiB", want: "^Keep max-message-size=4MiB. .* with 64KiB",
 		},
 		{name: "paced", source: chunks, counters: counters{"chunk_entries_proposed": 2}, want: exercised},
 		{name: "older build", source: chunks, missing: "chunk_size_reached", want: exercised},
@@ -61,19 +62,19 @@ func TestNoAdviceOnUnexercisedSettings(t *testing.T) {
 		{
 			name: "top of a curve", source: curve, counters: split,
 			only: "chunk-size=512B chunk-size=16KiB", slow: "chunk-size=512B chunk-size=16KiB",
-			want: `^Keep chunk-size=1MiB; avoid 512B and 16KiB\. .* With this load, chunk-size=1MiB is large enough: ` +
+			want: `^Keep chunk-size=1MiB\. .* With this load, chunk-size=1MiB is large enough: ` +
 				`no append was split\.\s*$`,
 		},
 		{
 			name: "top of a curve is beaten", source: curve, counters: split,
 			only: "chunk-size=512B chunk-size=16KiB", slow: "chunk-size=512B chunk-size=1MiB chunk-size=4MiB",
-			want: `^Use chunk-size=16KiB; avoid 512B and 1MiB\. .*\)\. No advice on chunk-size=4MiB: `,
+			want: `^Use chunk-size=16KiB\. .* with 1MiB\. No advice on chunk-size=4MiB: `,
 		},
 		{
 			name: "noise between unreached values", source: strings.Replace(curve, "size: 1MiB}", "size: 512}", 1),
 			counters: split, only: "chunk-size=512B chunk-size=16KiB",
 			slow: "chunk-size=512B chunk-size=16KiB chunk-size=4MiB",
-			want: `^Use chunk-size=1MiB; avoid 512B and 16KiB\. .* chunk-size=1MiB is large enough`,
+			want: `^Use chunk-size=1MiB\. .* chunk-size=1MiB is large enough`,
 		},
 		{name: "message size", source: messages, want: "^No advice on max-message-size: "},
 		{name: "derived chunk size", source: messages, counters: split, want: exercised},
@@ -104,7 +105,7 @@ func TestNoAdviceOnUnexercisedSettings(t *testing.T) {
 		{name: "bytes without a queue", source: "vary: {batch-size@1: [1, 16]}", want: "^Every write exceeds batch-size@1="},
 		{
 			name: "bytes beside a real size", source: "vary: {batch-size: [1, 16, 1MiB]}", counters: cut,
-			slow: "batch-size=1 batch-size=16", want: "batch-size=1MiB.* Every write exceeds batch-size=1B and 16B,",
+			slow: "batch-size=1 batch-size=16", want: "1MiB.* Every write exceeds batch-size=1B and 16B,",
 		},
 		{name: "tiny appends", source: "vary: {append-size: [1, 64]}", counters: cut, want: "^Every .* has one entry"},
 		{
@@ -124,6 +125,10 @@ func TestNoAdviceOnUnexercisedSettings(t *testing.T) {
 		{name: "small requests", source: "vary: {max-request-size: [1MiB, 64MiB]}", want: "^No advice on max-request-size: "},
 		{name: "no timeout", source: "vary: {attempt-timeout: [0s, 1s]}", want: "^No advice on attempt-timeout: "},
 		{name: "strategies", source: "vary: {chunking: [fragment, raft]}", want: "^No advice on chunking: "},
+		{
+			name: "rejection in the warm-up", source: "vary: {chunking: [fragment, reactive]}",
+			retries: "chunking=reactive", want: "^No advice on chunking: after the warm-up, no append was split",
+		},
 		{name: "short batches", source: counts, want: "^No advice on batch-count: no batch reached"},
 		{name: "long batches", source: counts, counters: counters{"batch_count_reached": 9}, want: exercised},
 		{
@@ -162,11 +167,11 @@ func TestNoAdviceOnUnexercisedSettings(t *testing.T) {
 			source: "include: [{batching: [greedy, none]}, {batch-size: 1MiB}]; " +
 				"baseline: {batching: greedy, batch-size: 8MiB}",
 			counters: counters{"proposals_batched": 100},
-			want:     `^Keep .* batching=none .* No advice on batch-size=1MiB: `,
+			want:     `^Keep .* with none. No advice on batch-size=1MiB: `,
 		},
 		{
 			name: "beside a stall", source: "vary: {chunking: [fragment, reactive, none]}; baseline: {chunking: fragment}",
-			stalls: "chunking=none", want: `^No advice on chunking.* chunking=none stalls`,
+			stalls: "chunking=none", want: `^chunking=none stalls .* No advice on chunking: `,
 		},
 		{
 			name: "sent snapshots", source: "fixed: {peer-transport: unary}; vary: {chunking: [fragment, none]}",
@@ -192,6 +197,9 @@ func TestNoAdviceOnUnexercisedSettings(t *testing.T) {
 				}
 				trial.BytesPerS = 256 * trial.OpsPerS
 				trial.Response = runtest.Overall(results.Latency{P99Ns: int64(1e9 / trial.OpsPerS)})
+				if name == tt.retries {
+					trial.Oversized = &results.OversizedAppends{Retried: 2}
+				}
 				if name == tt.stalls {
 					trial.Downgrade(results.OutcomeFailed, "replication stalls")
 					trial.Limit = &results.Limit{Kind: results.LimitStalls, Bytes: 4 << 20}

@@ -113,6 +113,9 @@ func TestWording(t *testing.T) {
 		"curve": runtest.Curve(1, 0.01, map[string]float64{
 			"linger=1ms": 500, "linger=2ms": 1000, "linger=4ms": 700,
 		}),
+		"avoid, and name the fastest": runtest.Comparison(runtest.Throughputs{
+			"conns=1": runtest.Quiet, "conns=2": runtest.Scaled(0.69, runtest.Quiet), "conns=3": runtest.MayGain,
+		}),
 		"curve: too noisy": runtest.Curve(1, 0.3, map[string]float64{
 			"linger=1ms": 1000, "linger=2ms": 1000, "linger=4ms": 1000,
 		}),
@@ -165,6 +168,10 @@ func TestWording(t *testing.T) {
 	runs["downtime: an election"] = afterKill(900 * time.Millisecond)
 	runs["downtime: a longer election"] = afterKill(1100 * time.Millisecond)
 	runs["downtime: no new leader"] = afterKill(900*time.Millisecond, results.MetricLeaderless)
+
+	detected := afterKill(0)
+	detected.Variants[0].Config["failure-detector"] = "connection"
+	runs["downtime: a killed process is detected"] = detected
 
 	partial := afterKill(0)
 	partial.Variants[0].Config["events"] = "partition leader from 3 at 1s for 1s"

@@ -117,12 +117,12 @@ func TestConclusions(t *testing.T) {
 			system: system{settings: "storage: wal, raft-loop: serial", gains: gains{
 				"calls=batched": 1.5, "raft-loop=async": 9, "disk-delay=500µs": 2, "clients=128": 2,
 			}},
-			want: `^Use calls=batched, which raises throughput \(\+50%`,
+			want: `^Use calls=batched\. It raises throughput by 50%\.$`,
 			rows: []string{"settings calls=batched", "design raft-loop=async", "hardware disk-delay=500µs", "load clients=128"},
 		},
 		"a lower limit": {
 			system: system{reached: "inflight_messages_reached", gains: gains{"inflight-messages=64": 2}},
-			want:   "^Use inflight-messages=64,",
+			want:   "^Use inflight-messages=64. ",
 			rows:   []string{"settings inflight-messages=64"},
 		},
 		"two pieces of hardware": {
@@ -135,7 +135,7 @@ func TestConclusions(t *testing.T) {
 				settings: links, reached: "tcp_buffer_reached grpc_window_reached batch_count_reached",
 				gains: gains{"tcp-buffer=16MiB grpc-window=32MiB": 4, "link-delay=1ms": 2},
 			},
-			want: "^Use tcp-buffer=16MiB grpc-window=32MiB,",
+			want: "^Use tcp-buffer=16MiB grpc-window=32MiB. ",
 			rows: []string{"settings tcp-buffer=16MiB grpc-window=32MiB", "hardware link-delay=1ms"},
 		},
 		"two limits beside a timeout": {
@@ -144,22 +144,22 @@ func TestConclusions(t *testing.T) {
 				reached:  "tcp_buffer_reached grpc_window_reached attempt_timeout_reached",
 				gains:    gains{"tcp-buffer=16MiB grpc-window=32MiB": 4, "attempt-timeout=250ms": 0.1},
 			},
-			want: "^Use tcp-buffer=16MiB grpc-window=32MiB,",
+			want: "^Use tcp-buffer=16MiB grpc-window=32MiB. ",
 			rows: []string{"settings tcp-buffer=16MiB grpc-window=32MiB"},
 		},
 		"no factor for cores": {
-			system: system{gains: gains{"cores=4": 2}}, want: `^The simulated CPU is a limit\. No setting .* help\.$`,
+			system: system{gains: gains{"cores=4": 2}}, want: `^No setting .* help\. The simulated CPU is a limit\.$`,
 		},
 		"overload": {
 			system: system{settings: "rate: 5000", isOverloaded: true, gains: gains{"calls=batched": 2}},
-			want:   `^The cluster is overloaded at rate=5000\. Use calls=batched, which raises throughput`,
+			want:   `^Use calls=batched\. It raises throughput 2.0x\. The cluster is overloaded at rate=5000\.$`,
 			rows:   []string{"settings calls=batched"},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r, _ := tt.system.explain(t)
 			require.Len(t, r.Conclusions(), 1)
-			assert.Regexp(t, tt.want, r.Conclusions()[0].Text)
+			assert.Regexp(t, tt.want, r.Conclusions()[0].Statement())
 			require.Len(t, r.Findings.Tables, 1)
 			var rows []string
 			for _, row := range r.Findings.Tables[0].Rows[1:] {
@@ -225,7 +225,7 @@ func TestDefaultIsPreferredToItsTwins(t *testing.T) {
 		gains:     map[string]float64{"batching=none": 2, "batching=greedy": 2, "batching=adaptive": 2},
 	}.explain(t)
 	require.NotEmpty(t, r.Answer.Results[0].Unexercised)
-	assert.Regexp(t, "^Use batching=greedy,", r.Conclusions()[0].Text)
+	assert.Regexp(t, "^Use batching=greedy. ", r.Conclusions()[0].Text)
 	assert.NotContains(t, strings.Join(r.Findings.Tables[0].Notes, " "), "No advice", "the twins have their rows")
 }
 

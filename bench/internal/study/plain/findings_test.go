@@ -127,3 +127,25 @@ func TestResources(t *testing.T) {
 	assert.Contains(t, digest(t, run), "Utilization CPU 97%, link 1→2 9%, disk bandwidth of node 3 41% "+
 		"WAL 32 writes per fsync Limits hit client window (once), inflight-messages (286 times)")
 }
+
+func TestDowntimeNamesTheFailureDetectorThatShortensIt(t *testing.T) {
+	for events, isNamed := range map[string]bool{
+		"kill leader at 1s": true, "kill 1 at 1s": true, "kill follower at 1s": false, "pause leader at 1s for 2s": false,
+	} {
+		run, trial := newLoad()
+		run.Variants[0].Config["events"] = events
+		run.Variants[0].Config["failure-detector"] = "connection"
+		trial.DowntimeNs = 6e6
+		out := digest(t, run)
+		assert.Contains(t, out, "Downtime 6 ms")
+		assert.Equal(t, isNamed, strings.Contains(out, "Downtime 6 ms with failure-detector=connection;"), events)
+	}
+}
+
+func TestRateAtTheLimitOfASimulatedCPUIsDoubted(t *testing.T) {
+	run, trial := newLoad()
+	trial.Utilization = results.Utilizations{{Resource: results.Resource{Kind: results.ResourceNodeCPU}, Busy: 0.98}}
+	assert.NotContains(t, digest(t, run), "a real node", "a closed loop has no rate")
+	run.Variants[0].Config["rate"] = "1000"
+	assert.Contains(t, digest(t, run), "! a real node may not sustain rate=1000")
+}

@@ -93,3 +93,29 @@ func TestOutput(t *testing.T) {
 	require.NoError(t, export.WriteCSV(&out, []*report.Report{r}))
 	golden.Check(t, "testdata/curves.txt", out.String())
 }
+
+func TestConclusionIsTheHighestSustainedRate(t *testing.T) {
+	r := twoCurves()
+	assert.Regexp(t, `^The highest sustained rate was 8k ops/s, with a p99 of \S+ ms\.$`, r.Conclusions()[0].Statement())
+	assert.Equal(t, "8k", r.Findings.Stats[0].Value)
+
+	// A rate at which many requests fail is not sustained, and neither is any above it.
+	runtest.EditTrials(r.Run, "v02", func(t *results.Trial) { t.Errors = t.Operations / 5 })
+	all.Analyze(r)
+	assert.Equal(t, "No rate was sustained, not even 1k ops/s.", r.Findings.Results[0].Text)
+}
+
+func TestRateAtTheLimitOfASimulatedCPUIsDoubted(t *testing.T) {
+	const doubt = "a real node may not sustain rate=8000"
+	for busy, want := range map[float64]int{0.5: 0, 0.98: 1} {
+		r := twoCurves()
+		for _, id := range []string{"v01", "v03"} { // the first is overloaded, which says enough
+			runtest.EditTrials(r.Run, id, func(t *results.Trial) {
+				t.Utilization = results.Utilizations{{Resource: results.Resource{Kind: results.ResourceNodeCPU}, Busy: busy}}
+			})
+		}
+		all.Analyze(r)
+		assert.Equal(t, want, strings.Count(r.Conclusions()[0].Statement(), doubt))
+		assert.Len(t, r.Summary.Warnings, want)
+	}
+}

@@ -120,7 +120,7 @@ func TestLab(t *testing.T) {
 			truth:  groundTruth{Effects: large, Spread: 0.01},
 			args:   "quick --set op=put --set clients=4 --vary cache=off,large --duration 3s",
 			kind:   answer.UseGood,
-			advice: `Use cache=large; avoid cache=off.* Compared with cache=off, cache=large raises throughput`,
+			advice: `Use cache=large\. Its throughput is \d+% higher than with cache=off`,
 		},
 		{
 			name:   "a gate above its limit",

@@ -40,19 +40,19 @@ func TestMixedLoad(t *testing.T) {
 			name:  "a percentile is that of the slowest type",
 			truth: groundTruth{PutDelay: newBuild},
 			args:  rare + builds + "--metric p99",
-			want:  `=> Keep build=old; avoid build=new\. .* build=new raises put p99 latency \([\d.]+x`,
+			want:  `=> Keep build=old\. Its put p99 latency is \d+% lower than with new`,
 		},
 		{
 			name:  "a metric may name a type",
 			truth: groundTruth{PutDelay: newBuild, GetDelay: map[string]time.Duration{"build=old": 50 * time.Millisecond}},
 			args:  rare + builds + "--metric get-p50",
-			want:  `=> Use build=new; .* lowers get p50 `,
+			want:  `=> Use build=new\. Its get p50 latency is \d+% lower`,
 		},
 		{
 			name:  "more throughput with slower puts is a trade-off",
 			truth: groundTruth{PutDelay: newBuild, Effects: map[string]float64{"build=new": 0.3}},
 			args:  rare + builds,
-			want:  `=> Trade-off: .* build=new raises throughput .* but raises mean put latency \([\d.]+x`,
+			want:  `=> Trade-off: with build=new, throughput is .* but mean put latency is [\d.]+x as high`,
 		},
 		{
 			name:  "a variant whose puts all fail is not advised",
