@@ -129,9 +129,9 @@ func TestBadSettings(t *testing.T) {
 		{"link-delay=2s", "link-delay=2s exceeds the maximum 500ms"},
 		{"link-jitter=1ms", "link-jitter=1ms exceeds the delay of 0s"},
 		{"link-jitter=-1ms", "link-jitter=-1ms must not be negative"},
-		{"link-loss=5%", `link-loss="5%" is not a probability from 0 to 1, such as 0.05`},
-		{"link-loss=1.01", `link-loss="1.01" is not a probability from 0 to 1, such as 0.05`},
-		{"link-loss=NaN", `link-loss="NaN" is not a probability from 0 to 1, such as 0.05`},
+		{"link-loss=101%", `link-loss="101%" is not a probability from 0 to 1, such as 0.05 or 5%`},
+		{"link-loss=1.01", `link-loss="1.01" is not a probability from 0 to 1, such as 0.05 or 5%`},
+		{"link-loss=NaN", `link-loss="NaN" is not a probability from 0 to 1, such as 0.05 or 5%`},
 		{"link-loss=0.2 link-delay=1ms", "link-loss=0.2 must be between 0 and 0.1"},
 		{"link-loss=0.01", "link-loss=0.01 has no effect without link-delay"},
 		{"link-bandwidth=fast", `link-bandwidth="fast" is not a rate in bytes, such as 200MB/s or 1GiB/s, ` +

@@ -26,6 +26,7 @@
 //	default  the value that SetDefaults assigns, in the syntax of Setting.Set
 //	values   the allowed values, separated by commas
 //	aliases  other names that Setting.Set accepts for values, as in "old=new,older=new"
+//	synonyms what other software calls the setting, separated by commas; errors suggest it for these names
 //	min      the minimum value; with the prefix "0|", zero is allowed too
 //	max      the maximum value
 //	needs    what the setting requires to have an effect; see Setting.UnmetRequirement
@@ -46,7 +47,8 @@
 //
 // A field must be exported. Its type may be any integer, floating-point, string or Boolean type,
 // [time.Duration], [Size], [Rate] or [Probability]. Negative numbers are never valid. An integer or a
-// floating-point number may have a decimal suffix, as in 10k or 1.5M.
+// floating-point number may have a decimal suffix, as in 10k or 1.5M. A Probability, and a floating-point
+// number whose max is 1, is a fraction, which may be written as a percentage.
 //
 // A field may also have a type that implements [encoding.TextUnmarshaler]. The text of its errors
 // must complete a sentence that begins with name=value, as "is not a size" does. Such a type should

@@ -41,15 +41,18 @@ func (s Setting) parse(value string) (problem string, err error) {
 		*field, err = ParseSize(value)
 		return "is not a size such as 512, 64KiB or 4MiB", err
 	case *Rate:
-		*field, err = parseRate(value)
+		*field, err = ParseRate(value)
 		return "is not a rate in bytes, such as 200MB/s or 1GiB/s, or in bits, such as 10Gbit/s or 10Gbps", err
 	case *time.Duration:
 		*field, err = time.ParseDuration(value)
 		return "is not a duration such as 5ms or 1s", err
 	case *Probability:
-		p, err := parseFloatInRange(value, 0, 1)
+		p, err := ParseFraction(value)
+		if p < 0 || p > 1 {
+			err = strconv.ErrRange
+		}
 		*field = Probability(p)
-		return "is not a probability from 0 to 1, such as 0.05", err
+		return "is not a probability from 0 to 1, such as 0.05 or 5%", err
 	case encoding.TextUnmarshaler:
 		if err := field.UnmarshalText([]byte(value)); err != nil {
 			return err.Error(), err
@@ -76,8 +79,12 @@ func (s Setting) parseBasic(value string) (problem string, err error) {
 		n, err := strconv.ParseUint(expandSuffix(value), 10, bits)
 		field.SetUint(n)
 		return fmt.Sprintf("is not an integer from 0 to %d", uint64(math.MaxUint64)>>(64-bits)), err
+	case field.CanFloat() && s.maxTag == "1":
+		x, err := ParseFraction(value)
+		field.SetFloat(x)
+		return "is not a fraction such as 0.05 or 5%", err
 	case field.CanFloat():
-		x, err := parseFloatInRange(expandSuffix(value), -math.MaxFloat64, math.MaxFloat64)
+		x, err := parseFinite(expandSuffix(value))
 		field.SetFloat(x)
 		return "is not a number", err
 	case field.Kind() == reflect.Bool:
@@ -93,10 +100,10 @@ func (s Setting) parseBasic(value string) (problem string, err error) {
 	return "", nil
 }
 
-// parseFloatInRange parses a number in the range [low, high].
-func parseFloatInRange(value string, low, high float64) (float64, error) {
+// parseFinite parses a number that is neither infinite nor NaN.
+func parseFinite(value string) (float64, error) {
 	x, err := strconv.ParseFloat(value, 64)
-	if math.IsNaN(x) || x < low || x > high {
+	if math.IsNaN(x) || math.IsInf(x, 0) {
 		return x, strconv.ErrRange
 	}
 	return x, err

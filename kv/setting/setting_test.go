@@ -16,7 +16,7 @@ func TestSizeRoundTrip(t *testing.T) {
 			t.Fatalf("ParseSize(%q) = %d, %v; want %d", s.String(), parsed, err, s)
 		}
 		r := Rate(s)
-		if parsed, err := parseRate(r.String()); err != nil || parsed != r {
+		if parsed, err := ParseRate(r.String()); err != nil || parsed != r {
 			t.Fatalf("ParseRate(%q) = %d, %v; want %d", r.String(), parsed, err, r)
 		}
 	})
@@ -170,12 +170,12 @@ func TestRatesInBytesAndBits(t *testing.T) {
 		"10Gbit/s": "1250MB/s", "10Gbps": "1250MB/s", "10 Gbit": "1250MB/s", "400Gbps": "50GB/s", "2.5Gbps": "312500KB/s",
 		"64kbit/s": "8KB/s", "800bps": "100/s", "0Gbps": "0", "10GB/s": "10GB/s", "16MB": "16MB/s", "1GiB/s": "1GiB/s",
 	} {
-		got, err := parseRate(text)
+		got, err := ParseRate(text)
 		require.NoError(t, err, text)
 		assert.Equal(t, want, got.String(), text)
 	}
 	for _, text := range []string{"10Gb/s", "10GBps", "10Gbps/s", "10GBbps", "Gbps", "-1Gbps", "7bps", "0.5/s"} {
-		_, err := parseRate(text)
+		_, err := ParseRate(text)
 		assert.Error(t, err, text)
 	}
 }

@@ -66,6 +66,7 @@ func parseTag(tag reflect.StructTag) Setting {
 		Evidence:         splitList(cmp.Or(tag.Get("evidence"), tag.Get("limit"))),
 		Limit:            splitList(tag.Get("limit")),
 		aliasesTag:       tag.Get("aliases"),
+		synonymsTag:      tag.Get("synonyms"),
 		defaultTag:       tag.Get("default"),
 		minTag:           tag.Get("min"),
 		maxTag:           tag.Get("max"),
@@ -76,7 +77,7 @@ func parseTag(tag reflect.StructTag) Setting {
 // tagKeys are the keys that parseTag reads, and those of the common encodings.
 var tagKeys = []string{
 	"setting", "usage", "source", "values", "group", "role", "scope", "because", "when", "auto", "evidence", "limit",
-	"aliases", "default", "min", "max", "needs", "json", "yaml", "toml",
+	"aliases", "synonyms", "default", "min", "max", "needs", "json", "yaml", "toml",
 }
 
 // tagPair matches one key:"value" of a struct tag, whose keys package reflect cannot list.

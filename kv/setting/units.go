@@ -15,8 +15,20 @@ type Size int64
 // an optional "/s", as in 200MB/s, or in bits, as in 10Gbit/s or 10Gbps.
 type Rate int64
 
-// Probability is a number from 0 (never) to 1 (always).
+// Probability is a number from 0 (never) to 1 (always). See [ParseFraction] for its syntax.
 type Probability float64
+
+// ParseFraction parses a finite number such as 0.05, or a percentage such as 5%. Both forms give exactly
+// the same result. It does not check that the result lies between 0 and 1.
+func ParseFraction(s string) (float64, error) {
+	number, isPercent := strings.CutSuffix(s, "%")
+	x, err := parseFinite(strings.TrimSpace(number))
+	if err != nil || !isPercent {
+		return x, err
+	}
+	// A division would turn 0.7% into 0.006999999999999999.
+	return parseFinite(strconv.FormatFloat(x, 'f', -1, 64) + "e-2")
+}
 
 // sizeUnits is in the order in which Size.String prefers them. "B" must be last, because it is a
 // suffix of the others.
@@ -75,8 +87,8 @@ func (s Size) String() string {
 // left out on purpose: a slip of the shift key would change them by a factor of eight.
 var bitRatePattern = regexp.MustCompile(`^(.*[\d.] *[kKMG]?)(?:bit/s|bit|bps)$`)
 
-// parseRate parses a size that is optionally followed by "/s", or a number of bits per second.
-func parseRate(s string) (Rate, error) {
+// ParseRate parses a size that is optionally followed by "/s", or a number of bits per second.
+func ParseRate(s string) (Rate, error) {
 	size, err := ParseSize(strings.TrimSuffix(s, "/s"))
 	if match := bitRatePattern.FindStringSubmatch(s); match != nil {
 		size, err = ParseSize(match[1] + "B")
@@ -103,4 +115,32 @@ func (r Rate) String() string {
 		}
 	}
 	return strconv.FormatInt(int64(r)/bytes, 10) + suffix + "/s"
+}
+
+// BitString formats the rate exactly, in the largest decimal unit of bits per second that divides it, as in
+// 10Gbit/s. It returns "0" if the rate is unlimited. The rate must be below 2^60.
+func (r Rate) BitString() string {
+	if r == 0 {
+		return "0"
+	}
+	digits := strconv.FormatInt(8*int64(r), 10)
+	prefix := ""
+	for _, larger := range []string{"k", "M", "G"} {
+		if rest, ok := strings.CutSuffix(digits, "000"); ok {
+			digits, prefix = rest, larger
+		}
+	}
+	return digits + prefix + "bit/s"
+}
+
+// IsInBits reports whether a value is written as a rate in bits per second.
+func IsInBits(value string) bool { return bitRatePattern.MatchString(value) }
+
+// InBytes converts a rate in bits per second to the form of [Rate.String], and returns any other value
+// unchanged. Equal rates are then equal strings.
+func InBytes(value string) string {
+	if rate, err := ParseRate(value); err == nil && IsInBits(value) {
+		return rate.String()
+	}
+	return value
 }

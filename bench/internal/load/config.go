@@ -32,11 +32,11 @@ const (
 // see package setting.
 type Config struct {
 	// Clients is the number of concurrent clients. It must be positive.
-	Clients int `setting:"clients" group:"load" role:"load" auto:"0" max:"100000" usage:"number of concurrent clients, each with one operation in flight. If it is unset or auto, an open loop adds clients whenever all are busy, until it has 4,096 clients or 32 MiB of values in flight (default: 64, or fewer for large values; an open loop adds more)"`
+	Clients int `setting:"clients" synonyms:"concurrency,threads" group:"load" role:"load" auto:"0" max:"100000" usage:"number of concurrent clients, each with one operation in flight. If it is unset or auto, an open loop adds clients whenever all are busy, until it has 4,096 clients or 32 MiB of values in flight (default: 64, or fewer for large values; an open loop adds more)"`
 	// MaxClients, if it exceeds Clients, lets an open loop add clients up to that number.
 	MaxClients int `json:",omitempty"`
 	// Rate is the offered load of an open loop in operations per second, or 0 for a closed loop.
-	Rate float64 `setting:"rate" group:"load" role:"load" auto:"0" max:"1e9" usage:"offered load of an open loop, in ops/s (default: closed loop at maximum throughput)"`
+	Rate float64 `setting:"rate" synonyms:"qps,rps" group:"load" role:"load" auto:"0" max:"1e9" usage:"offered load of an open loop, in ops/s (default: closed loop at maximum throughput)"`
 	// Arrivals is Random or Even. The empty string means Even.
 	Arrivals string `setting:"arrivals" group:"load" role:"load" needs:"rate" values:"random,even" usage:"arrival process of an open loop: random (Poisson, like many independent users) or even (understates queueing delay)"`
 	// ThinkTime is the mean pause between a response and the client's next operation. An open loop,
