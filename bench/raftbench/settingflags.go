@@ -60,6 +60,9 @@ func (f settingFlag) String() string { return f.setting.String() }
 
 func (f settingFlag) Type() string { return f.setting.Type() }
 
+// OtherNames lets the error for an unknown flag suggest this one.
+func (f settingFlag) OtherNames() []string { return f.setting.OtherNames() }
+
 func (f settingFlag) Set(text string) error {
 	name := f.setting.Name
 	values := request.SplitValues(text)

@@ -238,6 +238,8 @@ func TestServeRejectsInvalidFlags(t *testing.T) {
 			`debug-addr=0.0.0.0:0 is reachable from other machines but has no TLS: set tls-cert, tls-key and tls-ca ` +
 				`('raftkv certs' creates them)`,
 		},
+		{"serve --id 1 --max-size-per-msg 1MiB", 2, "unknown flag --max-size-per-msg (did you mean --append-size?); " +
+			"--append-size is the maximum total size of the entries in one Raft append"},
 		{"serve --id 1 --zebra red", 2, "unknown flag --zebra; see raftkv serve --help"},
 		{"serve --id 1 more", 2, `unknown command "more" for "raftkv serve"; usage: raftkv serve --id N [flags]`},
 		{"serve --id 1 --log-level loud", 2, `log-level="loud" is not one of debug, info, warn, error`},

@@ -92,7 +92,6 @@ func wrapCommands(cmd *cobra.Command, exitCode func(error) int) {
 		wrapCommands(sub, exitCode)
 	}
 	if cmd.HasSubCommands() {
-		cmd.SuggestionsMinimumDistance = 2
 		cmd.Args = cobra.ArbitraryArgs
 		cmd.RunE = runGroup
 		return
@@ -128,8 +127,8 @@ func checkCommand(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 || !cmd.HasSubCommands() {
 		return nil
 	}
-	if near := cmd.SuggestionsFor(args[0]); len(near) > 0 {
-		return Usagef("unknown command %q (did you mean %s?)", args[0], strings.Join(near, ", "))
+	if hint := didYouMeanCommand(args[0], cmd); hint != "" {
+		return Usagef("unknown command %q%s", args[0], hint)
 	}
 	return Usagef("unknown command %q; %s --help lists the commands", args[0], cmd.CommandPath())
 }
@@ -172,14 +171,8 @@ func unknownFlagError(cmd *cobra.Command, unknown *pflag.NotExistError) error {
 		typed = "-" + name
 	}
 
-	var names []string
-	cmd.Flags().VisitAll(func(flag *pflag.Flag) {
-		if !flag.Hidden {
-			names = append(names, flag.Name)
-		}
-	})
-	if similar := Suggest(setting.NameOf(name), names); similar != "" {
-		return Usagef("unknown flag %s (did you mean --%s?)", typed, similar)
+	if hint := didYouMeanFlag(setting.NameOf(name), cmd.Flags()); hint != "" {
+		return Usagef("unknown flag %s%s", typed, hint)
 	}
 	return Usagef("unknown flag %s; see %s --help", typed, cmd.CommandPath())
 }

@@ -15,14 +15,14 @@ import (
 
 // Widths of help texts, in columns.
 const (
-	defaultHelpWidth  = 100 // if the output is not a terminal
+	defaultHelpWidth  = 100 // if there is no terminal
 	minHelpWidth      = 40
 	minTwoColumnWidth = 72 // below it, descriptions go under their flags
 )
 
 const (
 	helpFlag         = "help" // cobra adds this flag to every command
-	maxShortExamples = 3      // in the short help
+	maxShortExamples = 4      // in the short help
 )
 
 // checkHelpTopics makes the help command reject an unknown command, for which cobra would print the
@@ -44,14 +44,13 @@ func checkHelpTopics(root *cobra.Command) {
 
 // printHelp replaces cobra's help function, which does not wrap lines.
 func printHelp(cmd *cobra.Command) {
-	out := cmd.OutOrStdout()
 	isShort := cmd.Flags().Changed(helpFlag) && len(flagGroups(cmd, true)) > 0
-	_, _ = io.WriteString(out, formatHelp(cmd, helpWidth(out), isShort)) // there is nowhere to report an error
+	_, _ = io.WriteString(cmd.OutOrStdout(), formatHelp(cmd, helpWidth(cmd), isShort)) // nowhere to report an error
 }
 
-// helpWidth returns the width of the terminal that out writes to.
-func helpWidth(out io.Writer) int {
-	return max(cmp.Or(wrap.Width(out), defaultHelpWidth), minHelpWidth)
+// helpWidth returns the width of the terminal, even if the help of cmd reaches it through a pager.
+func helpWidth(cmd *cobra.Command) int {
+	return max(cmp.Or(wrap.Width(cmd.OutOrStdout()), wrap.Width(cmd.ErrOrStderr()), defaultHelpWidth), minHelpWidth)
 }
 
 // formatHelp returns the help of cmd, wrapped at width. The examples still work when they are

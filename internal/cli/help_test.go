@@ -17,7 +17,7 @@ func newTestRoot() *cobra.Command {
 		Use:     "run NAME",
 		Short:   sentence,
 		Long:    sentence + "\n\n  0  kept   as it is",
-		Example: "  lab run quick\n\n  lab run wan\n\n  lab run reads\n\n  lab run tls",
+		Example: "  lab run quick\n\n  lab run wan\n\n  lab run reads\n\n  lab run tls\n\n  lab run lanes",
 		RunE:    func(*cobra.Command, []string) error { return nil },
 	}
 	run.Flags().Int("repetitions", 4, sentence)
@@ -129,6 +129,8 @@ Examples:
 
   lab run reads
 
+  lab run tls
+
 Measurement:
       --verify            check the histories
       --repetitions int   Throughput and latency depend on the chunk size (default: 4)
@@ -165,6 +167,7 @@ func TestUnknownFlag(t *testing.T) {
 		"--repetitons=3": "lab: unknown flag --repetitons (did you mean --repetitions?)\n",
 		"--max-message":  "lab: unknown flag --max-message (did you mean --max-message-size?)\n",
 		"--ouptut":       "lab: unknown flag --ouptut (did you mean --output?)\n",
+		"--outputs-to":   "lab: unknown flag --outputs-to (did you mean --output?)\n",
 		"--zebra":        "lab: unknown flag --zebra; see lab run --help\n",
 		"-repetitions=3": "lab: unknown flag -repetitions (did you mean --repetitions?)\n",
 		"-x":             "lab: unknown flag -x; see lab run --help\n",
@@ -175,19 +178,31 @@ func TestUnknownFlag(t *testing.T) {
 	}
 }
 
-func TestSuggest(t *testing.T) {
-	known := []string{"op", "tls", "tick", "chunking", "chunk-size", "peer-transport", "snapshot-threshold-size"}
+func TestDidYouMean(t *testing.T) {
+	known := []string{
+		"op", "tls", "tick", "rate", "chunking", "chunk-size", "batch-size", "key-size", "peer-transport",
+		"snapshot-threshold-size", "snapshot-rate", "log-retention", "memory-limit",
+	}
 	for name, want := range map[string]string{
 		"chunksize":          "chunk-size",
 		"Chunking":           "chunking",
 		"tikc":               "tick",
+		"tsl":                "tls",
 		"transport":          "peer-transport",
 		"snapshot-threshold": "snapshot-threshold-size",
 		"ops":                "op",
+		"chunk":              "chunking or chunk-size",
+		"size":               "key-size, batch-size or chunk-size",
+		"send-rate":          "rate or snapshot-rate",
+		"log-limit":          "memory-limit or log-retention",
+		"zebra-size":         "",
 		"id":                 "",
 		"zebra":              "",
 		"":                   "",
 	} {
-		assert.Equal(t, want, Suggest(name, known), name)
+		if want != "" {
+			want = " (did you mean " + want + "?)"
+		}
+		assert.Equal(t, want, DidYouMean(name, known), name)
 	}
 }

@@ -158,7 +158,8 @@ func TestParseErrors(t *testing.T) {
 		},
 		"incomplete key under measure": {
 			source: "name: x\nmeasure:\n  profile: 1s\n",
-			want:   `line 3: unknown key "profile" under "measure" (did you mean profile-kind?)` + validMeasureKeys,
+			want: `line 3: unknown key "profile" under "measure" ` +
+				`(did you mean profile-kind, profile-duration or profile-variants?)` + validMeasureKeys,
 		},
 		"list under measure": {
 			source: "name: x\nmeasure: {warmup: [1s, 2s]}\n",

@@ -1,0 +1,56 @@
+package raftbench
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"raftlab/bench/internal/experiment"
+)
+
+// A flag, --set, an experiment and a preset get the same help.
+func TestNamesFromOtherSoftware(t *testing.T) {
+	const (
+		linkDelay  = "--link-delay?); --link-delay is the emulated one-way network latency to each peer, which is half"
+		appendSize = "--append-size?); --append-size is the maximum total size of the entries in one Raft append"
+	)
+	for name, want := range map[string]string{
+		"rtt":                       linkDelay,
+		"rtt@3":                     linkDelay,
+		"fsync":                     "--disk-delay or --sync?); --disk-delay is the emulated disk latency",
+		"election-timeout":          "--election-ticks or --tick?); --election-ticks is the election timeout in ticks; ",
+		"max-size-per-msg":          appendSize,
+		"MaxSizePerMsg":             appendSize,
+		"raft.Config.MaxSizePerMsg": appendSize,
+		"max_recv_msg_size":         "--max-message-size or --max-request-size?)",
+		"packet-loss":               "--link-loss?)",
+	} {
+		want = "(did you mean " + want
+		for _, command := range []string{"run", "overview", "cluster"} {
+			_, _, stderr := raftbench(t.Context(), command, "--"+name, "1")
+			assert.Contains(t, stderr, want, command)
+		}
+		for _, args := range [][]string{
+			{"run", "--set", name + "=1"},
+			{"run", "--preset", experimentFile(t, name+": 1\n")},
+			{"run", experimentFile(t, "name: x\nfixed: {"+name+": 1}\n")},
+		} {
+			_, _, stderr := raftbench(t.Context(), args...)
+			assert.Contains(t, stderr, strings.ReplaceAll(want, "--", ""), args)
+		}
+	}
+}
+
+func TestEveryMappedOptionSuggestsItsSetting(t *testing.T) {
+	options := 0
+	for _, s := range new(experiment.DefaultSettings(experiment.NewRegistry())).All() {
+		source, _, _ := strings.Cut(s.Source, " (")
+		for option := range strings.FieldsSeq(strings.ReplaceAll(source, ",", "")) {
+			options++
+			_, _, stderr := raftbench(t.Context(), "run", "--"+option)
+			assert.Regexp(t, `did you mean [^?]*--`+s.Name+`\b`, stderr)
+		}
+	}
+	assert.NotZero(t, options)
+}
