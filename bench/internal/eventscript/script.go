@@ -78,6 +78,9 @@ var stepSyntax = []string{
 	"reconnect at TIME",
 }
 
+// Syntax lists the forms of all steps, separated by semicolons.
+func Syntax() string { return strings.Join(stepSyntax, "; ") }
+
 const emptyScript = "none"
 
 // Parse parses the text form of a script, whose steps may be in any order. As package setting
@@ -114,7 +117,7 @@ func parseStep(text string) (Step, error) {
 		}
 	}
 	if forms == nil {
-		return Step{}, fmt.Errorf("has an unknown event %q; the valid events are: %s", text, strings.Join(stepSyntax, "; "))
+		return Step{}, fmt.Errorf("has an unknown event %q; the valid events are: %s", text, Syntax())
 	}
 	errMalformed := fmt.Errorf("has a malformed event %q; expected %s", text, strings.Join(forms, " or "))
 	if syntax == nil {

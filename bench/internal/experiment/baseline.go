@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/results"
+	"raftlab/kv/setting"
 )
 
 // isBaseline reports whether a variant matches the experiment's baseline in every setting that
@@ -16,7 +17,9 @@ func (m *Matrix) isBaseline(v *Variant) bool {
 	}
 	baseline = baseline.Effective()
 
-	differs := func(f Field) bool { return v.uses(f.Key) && v.Settings.Get(f.Key) != baseline.Get(f.Key) }
+	differs := func(f Field) bool {
+		return v.uses(f.Key) && setting.InBytes(v.Settings.Get(f.Key)) != setting.InBytes(baseline.Get(f.Key))
+	}
 	return !slices.ContainsFunc(fields, differs)
 }
 

@@ -92,7 +92,7 @@ func (v *Variant) relaxed(name string, factor float64) Fields {
 	for _, key := range v.keysOf(name) {
 		s, _ := v.Settings.lookup(key)
 		if value := s.Relaxed(factor); value != "" {
-			fields = append(fields, Field{Key: key, Value: value})
+			fields = append(fields, Field{Key: key, Value: v.Settings.inGivenUnit(key, value)})
 		}
 	}
 	return fields

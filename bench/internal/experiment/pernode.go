@@ -161,9 +161,12 @@ func (s *Settings) unsupportedPerNodeReason() string {
 // fingerprintOf returns a text that is equal for variants whose settings have the same values, even if
 // one of them repeats the value of all nodes for some nodes.
 func fingerprintOf(config map[string]string) string {
-	distinct := maps.Clone(config)
-	maps.DeleteFunc(distinct, func(key, value string) bool {
-		return setting.IsPerNode(key) && value == config[setting.NameOf(key)]
-	})
+	distinct := map[string]string{}
+	for key, value := range config {
+		value = setting.InBytes(value)
+		if !setting.IsPerNode(key) || value != setting.InBytes(config[setting.NameOf(key)]) {
+			distinct[key] = value
+		}
+	}
 	return fmt.Sprint(distinct)
 }

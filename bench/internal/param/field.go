@@ -2,6 +2,7 @@ package param
 
 import (
 	"cmp"
+	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -43,14 +44,11 @@ func (f Field) Number() (x float64, ok bool) {
 	if d, err := time.ParseDuration(f.Value); err == nil {
 		return d.Seconds(), d >= 0
 	}
-	bytes, err := parseBandwidth(f.Value) // it also accepts sizes and plain numbers
-	if err != nil {
-		return 0, false
-	}
 	if x, err := strconv.ParseFloat(f.Value, 64); err == nil { // a size has no fractions
-		return x, true
+		return x, x >= 0 && !math.IsInf(x, 0)
 	}
-	return float64(bytes), true
+	bytes, err := setting.ParseRate(f.Value) // it also accepts sizes
+	return float64(bytes), err == nil
 }
 
 // Mean is like [Field.Number], but also accepts a range or a mix of sizes. It returns 0 for other values.

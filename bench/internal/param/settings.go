@@ -2,7 +2,6 @@ package param
 
 import (
 	"strconv"
-	"strings"
 	"time"
 
 	"raftlab/bench/internal/eventscript"
@@ -145,13 +144,7 @@ func parseSizes(text string) (load.SizeMix, error) {
 }
 
 func bandwidth(name string) Setting[setting.Rate] {
-	return Setting[setting.Rate]{Name: name, parse: parseBandwidth}
-}
-
-// parseBandwidth accepts what [setting.Rate.String] returns.
-func parseBandwidth(text string) (setting.Rate, error) {
-	bytes, err := setting.ParseSize(strings.TrimSuffix(text, "/s"))
-	return setting.Rate(bytes), err
+	return Setting[setting.Rate]{Name: name, parse: setting.ParseRate}
 }
 
 func script(name string) Setting[eventscript.Script] {

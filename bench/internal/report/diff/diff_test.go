@@ -197,3 +197,13 @@ func TestMachineMattersToASimulationWithABusyCPU(t *testing.T) {
 		assert.NotContains(t, got, "profiles")
 	}
 }
+
+func TestBandwidthsInDifferentUnitsAreNoDifference(t *testing.T) {
+	withBandwidth := func(value string) Side {
+		run := newRun("one", 1000, 16)
+		run.Variants[0].Config["nic-bandwidth"] = value
+		return side("dir", run)
+	}
+	assert.NotContains(t, text(t, withBandwidth("1Gbit/s"), withBandwidth("125MB/s")), "nic-bandwidth")
+	assert.Contains(t, text(t, withBandwidth("1Gbit/s"), withBandwidth("126MB/s")), "nic-bandwidth")
+}

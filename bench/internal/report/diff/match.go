@@ -91,7 +91,8 @@ func newPair(a, b variant, sameExperiment bool) pair {
 	names := slices.AppendSeq(slices.Collect(maps.Keys(a.Variant.Config)), maps.Keys(b.Variant.Config))
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
-		if !a.hasRecorded(name) || !b.hasRecorded(name) || a.field(name) == b.field(name) {
+		isSame := setting.InBytes(a.field(name).Value) == setting.InBytes(b.field(name).Value)
+		if !a.hasRecorded(name) || !b.hasRecorded(name) || isSame {
 			continue
 		}
 		d := difference{
