@@ -11,18 +11,23 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/eventscript"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/overview"
 	"raftlab/internal/cli"
 	"raftlab/kv/setting"
 )
 
+var exampleWord = regexp.MustCompile(`(?:'[^']*'|\S)+`)
+
 // exampleCommands returns the command lines in a command's examples, split into arguments.
 func exampleCommands(cmd *cobra.Command) [][]string {
 	var commands [][]string
 	for line := range strings.Lines(strings.ReplaceAll(cmd.Example, "\\\n", "")) {
-		// No example has a quoted argument that contains a space.
-		args := strings.Fields(strings.ReplaceAll(line, "'", ""))
+		args := exampleWord.FindAllString(line, -1)
+		for i := range args {
+			args[i] = strings.ReplaceAll(args[i], "'", "")
+		}
 		if len(args) > 0 && args[0] != "#" {
 			commands = append(commands, args)
 		}
@@ -78,6 +83,34 @@ func TestHelpFitsAScreen(t *testing.T) {
 			isNamed := slices.Contains(strings.Fields(full), "--"+flag.Name)
 			assert.Equal(t, !flag.Hidden, isNamed, "%s --%s", cmd.Name(), flag.Name)
 		})
+	}
+}
+
+func TestShortHelpShowsAFault(t *testing.T) {
+	_, help, _ := raftbench(t.Context(), "run", "-h")
+	assert.Regexp(t, `# .*downtime.*\n.* --events 'kill leader`, help)
+}
+
+// The list comes from the parser, which accepts no other forms.
+func TestHelpListsAllEvents(t *testing.T) {
+	_, help, _ := raftbench(t.Context(), "help", "run")
+	entry := regexp.MustCompile(`(?m)^ +--events EVENT.*(?:\n {7}.*)*`).FindString(help)
+	entry = strings.Join(strings.Fields(entry), " ")
+
+	_, err := eventscript.Parse("explode")
+	require.Error(t, err)
+	_, forms, _ := strings.Cut(err.Error(), "the valid events are: ")
+	require.Contains(t, forms, eventscript.ActionStallDisk)
+	for form := range strings.SplitSeq(forms, "; ") {
+		assert.Contains(t, entry, form)
+	}
+}
+
+func TestListFitsAPager(t *testing.T) {
+	for _, args := range []string{"list", "list --set nodes=1"} {
+		code, list, _ := raftbench(t.Context(), strings.Fields(args)...)
+		require.Equal(t, exitDone, code)
+		assert.NotRegexp(t, ".{81}", list)
 	}
 }
 
