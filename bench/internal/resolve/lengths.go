@@ -55,6 +55,17 @@ func (r *resolver) adaptPlainLoad(e *experiment.Experiment) {
 	}
 }
 
+// refineInterval shortens the interval of a brief plain load, which is also that of the rows in the terminal, to
+// the longest round one that leaves enough points for the charts over time.
+func refineInterval(measure *experiment.Measure) {
+	const ms = time.Millisecond
+	for _, shorter := range []time.Duration{500 * ms, 200 * ms, 100 * ms, 50 * ms} {
+		if measure.Duration < results.MinSeriesPoints*measure.Interval {
+			measure.Interval = min(measure.Interval, shorter)
+		}
+	}
+}
+
 // extendTrials raises the default warm-up and window to what the variants need, and reports whether it
 // has changed anything.
 func (r *resolver) extendTrials(measure *experiment.Measure, m *experiment.Matrix) bool {

@@ -104,9 +104,13 @@ func (r *resolver) configure(presets experiment.Presets) (*experiment.Experiment
 	}
 	setsRate := e.IsExplicit("rate") && e.HasRate()
 	switch {
-	case e.IsPlain() && setsRate:
-		e.Measure.Extend(0, minPlainOpenLoopWindow)
 	case e.IsPlain():
+		if setsRate {
+			e.Measure.Extend(0, minPlainOpenLoopWindow)
+		}
+		if !e.IsExplicit("interval") {
+			refineInterval(&e.Measure)
+		}
 	case !r.IsOverviewPart && !r.IsGate() && e.SuitsRateCurve():
 		if err := ratecurve.Prepare(e); err != nil {
 			return nil, err

@@ -96,6 +96,9 @@ func NewLoadResult(measured *load.Measurement) LoadResult {
 // Failed returns the number of operations that returned an error or never finished.
 func (r *LoadResult) Failed() uint64 { return r.Errors + r.Unfinished }
 
+// MinSeriesPoints is the number of intervals that a window needs to be charted over time.
+const MinSeriesPoints = 5
+
 // SeriesInWindow returns the part of a trial's time series that lies within the measurement window. It
 // leaves out the drain and a truncated last interval. The result aliases r.Series.
 func (r *LoadResult) SeriesInWindow() []Point {

@@ -77,7 +77,7 @@ func timelineMetric(r *report.Report, v *answer.VariantSummary) *results.Metric 
 // or nil if there are none. An average over trials would blur the edges of the downtime.
 func typicalTrial(r *report.Report, v *answer.VariantSummary) *results.Trial {
 	trials := xslices.Filter(r.Run.TrialsOf(v.Variant.ID, results.TrialMeasured), func(t *results.Trial) bool {
-		hasTimeSeries := len(t.SeriesInWindow()) >= minChartPoints && t.Series[1].OffsetS > 0
+		hasTimeSeries := len(t.SeriesInWindow()) >= results.MinSeriesPoints && t.Series[1].OffsetS > 0
 		return t.Outcome == results.OutcomeOK && hasTimeSeries && slices.ContainsFunc(t.Events, isPlanned)
 	})
 	if len(trials) == 0 {

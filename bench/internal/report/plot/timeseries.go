@@ -13,7 +13,7 @@ import (
 // line per repetition. It returns nil if the trials have no time series.
 func timeSeriesCharts(run *results.Run, variant string) []*chart.Chart {
 	trials := xslices.Filter(run.TrialsOf(variant, results.TrialMeasured), func(t *results.Trial) bool {
-		return len(t.SeriesInWindow()) >= minChartPoints
+		return len(t.SeriesInWindow()) >= results.MinSeriesPoints
 	})
 	var throughputs []chart.Series
 	window := 0.0

@@ -42,9 +42,9 @@ func TestPlainLoadFollowsItsFlags(t *testing.T) {
 		code, rows int
 		want       string
 	}{
-		{flags: "--duration 500ms", rows: 1, want: `requests in 0.5 s`},
-		{flags: "--duration 2s --repetitions 3", rows: 6, want: `in 6 s.* geometric mean of 3`},
-		{flags: "--duration 2s --set op=mixed --set keys=10 --verify", rows: 2, want: ` get \d.* are linearizable`},
+		{flags: "--duration 500ms", rows: 5, want: `requests in 0.5 s`},
+		{flags: "--duration 2s --repetitions 3", rows: 30, want: `in 6 s.* geometric mean of 3`},
+		{flags: "--duration 2s --set op=mixed --set keys=10 --verify", rows: 10, want: ` get \d.* are linearizable`},
 		{flags: "--set rate=20", rows: 10, want: `open loop.* in 10 s`},
 		{flags: "--set rate=5000", code: 1, rows: 10, want: `Throughput (99|100).* reached only 2% of rate=5000`},
 	} {
