@@ -102,3 +102,13 @@ func TestFailedAndLateEventsCount(t *testing.T) {
 		assert.Contains(t, warnings.String(), tt.want)
 	}
 }
+
+func TestSourceOfACatchUp(t *testing.T) {
+	const fixed = "link-delay: 5ms, rate: 10, keys: 100, value-size: 10kB, events: reconnect at 100ms, log-retention: "
+	for retention, want := range map[string]results.CatchUpSource{
+		"64MiB": results.FromLog,
+		"64KiB": results.FromSnapshot,
+	} {
+		assert.Equal(t, want, simulateEvents(t, fixed+retention, "", false).Trials[0].CatchUpSource, retention)
+	}
+}

@@ -13,6 +13,15 @@ const (
 	FocusCatchUpTime Focus = "catch-up-time"
 )
 
+// CatchUpSource says from what a node has caught up.
+type CatchUpSource string
+
+// The sources of a catch-up.
+const (
+	FromLog      CatchUpSource = "log"      // the leader sent only entries
+	FromSnapshot CatchUpSource = "snapshot" // it sent a snapshot, and then the entries after it
+)
+
 // CatchUpUsage is what a node used from its join or return until it had caught up.
 type CatchUpUsage struct {
 	// Node is the ID of the node.

@@ -11,6 +11,8 @@ type EventResult struct {
 	// CatchUpS is the longest time that a joining or returning node took to catch up, in seconds.
 	// For a joining node it counts from the request to add it. It is 0 if there was no such node.
 	CatchUpS float64 `json:"catch_up_s,omitempty"`
+	// CatchUpSource is that of the longest catch-up. It is empty if that node never caught up.
+	CatchUpSource CatchUpSource `json:"catch_up_source,omitempty"`
 	// CatchUpTraffic is nil unless all these nodes caught up and the leader counted their traffic.
 	CatchUpTraffic *CatchUpTraffic `json:"catch_up_traffic,omitempty"`
 	// CatchUpUsage describes the longest catch-up. It is nil with [FocusLoad], and if a paused node

@@ -222,6 +222,7 @@ func (inj *Injector) addCatchUps(r *results.EventResult, wasInterrupted bool) (d
 		seconds := result.Time.Seconds()
 		if seconds >= r.CatchUpS {
 			r.CatchUpS = seconds
+			r.CatchUpSource = sourceOf(result)
 			r.CatchUpUsage = c.used
 		}
 		timeCensored = timeCensored || !result.UnderLoad
@@ -247,6 +248,17 @@ func (inj *Injector) addCatchUps(r *results.EventResult, wasInterrupted bool) (d
 		doubts.CensoredMetrics = append(doubts.CensoredMetrics, results.MetricJoinBytes, results.MetricJoinKeys)
 	}
 	return doubts
+}
+
+// sourceOf returns what brought a node up to date, or "" if nothing has.
+func sourceOf(c lag.CatchUp) results.CatchUpSource {
+	switch {
+	case !c.Done:
+		return ""
+	case c.UsedSnapshot:
+		return results.FromSnapshot
+	}
+	return results.FromLog
 }
 
 // sentTraffic is what one leader has sent to a node so far.

@@ -31,6 +31,8 @@ type CatchUp struct {
 	Time time.Duration
 	// Done reports whether the node caught up, and UnderLoad whether it did before the load ended.
 	Done, UnderLoad bool
+	// UsedSnapshot reports whether a node that caught up had installed a snapshot on the way.
+	UsedSnapshot bool
 	// Keys is the number of keys that the leader had at the start, or 0 if that is unknown.
 	Keys uint64
 }
@@ -160,8 +162,17 @@ func (m *Monitor) catchUp(p *Period) CatchUp {
 			c.Time = r.answered - p.start
 			c.Done = true
 			c.UnderLoad = r.asked <= m.loadEnd
+			c.UsedSnapshot = p.track.hasInstalledSnapshot(p.start, r.answered)
 			break
 		}
 	}
 	return c
+}
+
+// hasInstalledSnapshot reports whether a response between two times has shown a new snapshot. It looks beyond
+// the current period, because a fault may have interrupted a catch-up.
+func (t *track) hasInstalledSnapshot(from, to time.Duration) bool {
+	return slices.ContainsFunc(t.readings, func(r reading) bool {
+		return r.snapshots > 0 && from < r.answered && r.answered <= to
+	})
 }

@@ -51,7 +51,7 @@ func OfLoad(r *report.Report) report.Findings {
 				doc.Property{Name: "Trials", Value: m.spread()},
 				doc.Property{Name: "Latency", Value: m.latency()},
 				doc.Property{Name: "Downtime", Value: m.downtime(r)},
-				doc.Property{Name: "Catch-up", Value: tables.MetricCell(m.VariantSummary, results.MetricCatchUp).Text},
+				doc.Property{Name: "Catch-up", Value: m.catchUp()},
 			),
 			doc.Note{
 				Severity: doc.Warning,
@@ -90,7 +90,8 @@ func figures(items ...doc.Property) doc.Properties {
 // measurement is what the trials of a load have measured.
 type measurement struct {
 	*answer.VariantSummary
-	seconds float64 // the sum of their windows
+	trials  []*results.Trial // those that the summary covers
+	seconds float64          // the sum of their windows
 }
 
 // newMeasurement returns the figures of the valid trials of a run, or else those that were salvaged. It
@@ -102,6 +103,7 @@ func newMeasurement(r *report.Report) (m measurement, ok bool) {
 	m.VariantSummary = cmp.Or(r.Summary.Salvaged, &r.Summary.Variants[0])
 	for _, t := range r.Run.TrialsOf("", results.TrialMeasured) {
 		if t.Outcome == results.OutcomeOK || r.Summary.Salvaged != nil {
+			m.trials = append(m.trials, t)
 			m.seconds += t.WindowS
 		}
 	}
@@ -196,6 +198,24 @@ func (m measurement) downtime(r *report.Report) string {
 		text += "; a dead host would take an election timeout"
 	}
 	return text
+}
+
+// catchUp gives the time that a node took to catch up, and from what it did. It returns "" if no node had to.
+func (m measurement) catchUp() string {
+	counts := map[results.CatchUpSource]int{}
+	for _, t := range m.trials {
+		counts[t.CatchUpSource]++
+	}
+	var source string
+	switch fromLog, fromSnapshot := counts[results.FromLog], counts[results.FromSnapshot]; {
+	case fromLog > 0 && fromSnapshot > 0:
+		source = fmt.Sprintf("from a snapshot in %s and from the log in %d", humanize.Plural(fromSnapshot, "trial"), fromLog)
+	case fromSnapshot > 0:
+		source = "from a snapshot"
+	case fromLog > 0:
+		source = "from the log"
+	}
+	return phrase.Join(", ", tables.MetricCell(m.VariantSummary, results.MetricCatchUp).Text, source)
 }
 
 // shortfall says that an open loop stayed below its rate, or returns "".

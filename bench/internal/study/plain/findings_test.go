@@ -149,3 +149,21 @@ func TestRateAtTheLimitOfASimulatedCPUIsDoubted(t *testing.T) {
 	run.Variants[0].Config["rate"] = "1000"
 	assert.Contains(t, digest(t, run), "! a real node may not sustain rate=1000")
 }
+
+func TestCatchUpNamesItsSource(t *testing.T) {
+	run, trial := newLoad()
+	assert.NotContains(t, digest(t, run), "Catch-up")
+
+	trial.CatchUpS = 1.5
+	assert.NotContains(t, digest(t, run), "1.5 s, from", "an older run has not recorded it")
+	trial.CatchUpSource = results.FromLog
+	assert.Contains(t, digest(t, run), "Catch-up 1.5 s, from the log")
+	trial.CatchUpSource = results.FromSnapshot
+	assert.Contains(t, digest(t, run), "Catch-up 1.5 s, from a snapshot")
+
+	second := *trial
+	second.Repetition++
+	second.CatchUpSource = results.FromLog
+	run.Trials = append(run.Trials, second)
+	assert.Contains(t, digest(t, run), "from a snapshot in 1 trial and from the log in 1")
+}
