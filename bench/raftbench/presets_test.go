@@ -4,6 +4,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -15,6 +16,7 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/rundir"
 	"raftlab/bench/internal/study"
@@ -230,5 +232,28 @@ func TestEveryFormatNamesPresets(t *testing.T) {
 		reports, _, err := loadReports(dir)
 		require.NoError(t, err)
 		assert.Contains(t, reports[0].Run.Request.String(), " --preset three-zones --preset "+file+" --clients ")
+	}
+}
+
+func TestConditionsWithAPreset(t *testing.T) {
+	const description = "three-zones: Nodes and clients in three zones of a region, with a round trip of 1 ms"
+	for args, want := range map[string]struct{ title, delay string }{
+		"--clients 3":          {title: description},
+		"--link-delay 2ms":     {title: "three-zones, except for link-delay", delay: "link-delay=2ms"},
+		"--link-delay 1ms,2ms": {title: "three-zones, except for link-delay"},
+		"--set link-delay@3=2ms": {
+			title: "three-zones, except for link-delay", delay: "link-delay@3=2ms",
+		},
+		"--preset " + experimentFile(t, "link-delay: 2ms\n"): {title: "three-zones, except for link-delay"},
+	} {
+		m, presets := meaningOf(t, "--preset three-zones "+args)
+		require.Empty(t, m.problem)
+		m.run.Presets = presets
+		lines := (&report.Report{Run: m.run}).Conditions().Lines()
+		assert.Equal(t, "Preset "+want.title, lines[0], args)
+
+		settings := lines[len(presets)]
+		assert.Contains(t, settings, "nodes=3")
+		assert.Equal(t, want.delay, regexp.MustCompile(`(link-delay|client-delay|nic-).*?=\S+`).FindString(settings), args)
 	}
 }

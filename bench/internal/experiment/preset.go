@@ -25,9 +25,23 @@ func (list Presets) Resolve(flags []string) Presets {
 				resolved[i].Settings[rest] = value
 			}
 		}
+		resolved[i].Replaced = replacedSettings(p.Settings, winners)
 		winners = slices.AppendSeq(winners, maps.Keys(p.Settings))
 	}
 	return resolved
+}
+
+// replacedSettings returns the names of those of a preset's settings that the winners also give, in alphabetical
+// order.
+func replacedSettings(settings map[string]string, winners []string) []string {
+	names := map[string]bool{}
+	for key := range settings {
+		name := setting.NameOf(key)
+		if slices.ContainsFunc(winners, func(winner string) bool { return setting.NameOf(winner) == name }) {
+			names[name] = true
+		}
+	}
+	return slices.Sorted(maps.Keys(names))
 }
 
 // remainderOf returns what is left of a key once the winners have taken their nodes, and whether anything

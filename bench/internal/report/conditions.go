@@ -65,9 +65,18 @@ func (r *Report) Conditions() Conditions {
 	return c
 }
 
-// Lines returns the conditions for the brief report: the presets, the settings, and then the rest.
+// BesidesPresets returns the Settings for which the name of no preset stands.
+func (c Conditions) BesidesPresets() param.Key {
+	rest := c.Settings
+	for _, p := range c.Presets {
+		rest = rest.Without(slices.Collect(maps.Keys(p.Settings))...)
+	}
+	return rest
+}
+
+// Lines returns the conditions for the brief report: the presets, the other settings, and then the rest.
 func (c Conditions) Lines() []string {
-	settings := c.Settings.Flags()
+	settings := c.BesidesPresets().Flags()
 	if len(c.Defaults) > 0 {
 		settings = phrase.Join(" · ", settings, c.Defaults.Flags()+" unless varied")
 	}
@@ -88,9 +97,10 @@ func (c Conditions) Properties() []doc.Property {
 		}
 	}
 	for _, p := range c.Presets {
-		add("preset", p.Summary())
+		// A page may travel without the file.
+		list = append(list, doc.Property{Name: "preset", Value: p.Summary(), Hint: param.Sorted(p.Settings).Flags()})
 	}
-	for _, s := range c.Settings {
+	for _, s := range c.BesidesPresets() {
 		add(s.Name, s.Cell())
 	}
 	add("unless varied", c.Defaults.Flags())
@@ -181,9 +191,9 @@ func describeTrials(run *results.Run, total string) string {
 	window := formatSpan(windows, formatLength)
 	switch {
 	case hasShortSlices && total == "":
-		return fmt.Sprintf("%s (latency from %s of each)", trials, window)
+		return fmt.Sprintf("%s; latency was measured for %s of each", trials, window)
 	case hasShortSlices:
-		return fmt.Sprintf("%s × %s with warm-up (latency from %s of each)", trials, total, window)
+		return fmt.Sprintf("%s of %s, including warm-up; latency was measured for %s of each", trials, total, window)
 	case total == "", total == window:
 		return trials + " × " + window
 	}

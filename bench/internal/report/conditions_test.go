@@ -91,13 +91,14 @@ func TestConditionsGiveTheTrialsAsMeasured(t *testing.T) {
 		trial.WindowS = 0.2 + float64(i)/1e4
 		trial.ShortSlices = &results.ShortSlices{}
 	}
-	assert.Equal(t, "4 repetitions × 1.3 s with warm-up (latency from 0.2 s of each)", report.DescribeTrials(run, "1.3 s"))
+	assert.Equal(t, "4 repetitions of 1.3 s, including warm-up; latency was measured for 0.2 s of each",
+		report.DescribeTrials(run, "1.3 s"))
 
 	for _, trial := range run.TrialsOf("v02", results.TrialMeasured) {
 		trial.WindowS = 0.35
 	}
 	run.Trials[0].Outcome = results.OutcomeInvalid
-	assert.Equal(t, "3–4 repetitions (latency from 0.2–0.35 s of each)", report.DescribeTrials(run, ""))
+	assert.Equal(t, "3–4 repetitions; latency was measured for 0.2–0.35 s of each", report.DescribeTrials(run, ""))
 }
 
 func TestTimeWithWarmupCoversTheLongestWindow(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/request"
 	"raftlab/internal/printable"
 )
@@ -14,6 +15,8 @@ type Preset struct {
 	// skipped ones.
 	request.Preset
 
+	// Replaced names the settings that a later preset or a flag also gives, for all nodes or for some.
+	Replaced []string `json:"replaced,omitempty"`
 	// Skipped holds the settings that have no effect, with one entry for each reason.
 	Skipped []Skipped `json:"skipped,omitempty"`
 	// FixedAxes lists the keys of Settings that the experiment would otherwise have varied.
@@ -31,8 +34,12 @@ func (p *Preset) Skip(key, reason string) {
 	delete(p.Settings, key)
 }
 
-// Title returns the name and the description, in one line that is safe to print.
+// Title returns the name and the description, in one line that is safe to print. If a setting has been
+// replaced, the description may no longer be true, so the title names that setting instead.
 func (p *Preset) Title() string {
+	if len(p.Replaced) > 0 {
+		return printable.Line(p.Name + ", except for " + humanize.List(p.Replaced))
+	}
 	if p.Description == "" {
 		return printable.Line(p.Name)
 	}

@@ -46,9 +46,11 @@ func LoadConditions(r *report.Report) []doc.Block {
 		loop = "open loop"
 	}
 	setup := phrase.Join(" · ", loop, describeHardware(r))
-	items := []doc.Property{{Name: "Settings", Value: c.Settings.Flags()}, {Name: "Setup", Value: setup}}
+	var items []doc.Property
 	for _, p := range c.Presets {
 		items = append(items, doc.Property{Name: "Preset", Value: p.Summary()})
 	}
+	items = append(items,
+		doc.Property{Name: "Settings", Value: c.BesidesPresets().Flags()}, doc.Property{Name: "Setup", Value: setup})
 	return []doc.Block{doc.Properties{Layout: doc.Aligned, Items: items}}
 }

@@ -180,7 +180,7 @@ func TestLab(t *testing.T) {
 			name:   "keys that take long to write",
 			args:   "quick --vary op=get,put --set clients=4 --set keys=1500",
 			kind:   answer.SingleVariant,
-			advice: "=> Peak throughput: [0-9.]+ get .*[ (–][12][.0-9]* s with warm-up",
+			advice: "=> Peak throughput: [0-9.]+ get .*[ (–][12][.0-9]* s( with|, including) warm-up",
 		},
 		{
 			name:   "two experiments, the first is bad",
