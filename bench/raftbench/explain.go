@@ -22,13 +22,13 @@ func (p *preparedRun) screen(ctx context.Context, progress *progressPrinter) err
 	defer progress.clear()
 	rounds := 0
 	dir := filepath.Join(p.config.Dir.Path, "screening")
-	comparison, err := explain.Screen(ctx, p.runner, func(ctx context.Context, round *study.Runner) (err error) {
-		var observer study.Observer = progress
-		if rounds++; rounds == 1 {
+	execute := func(ctx context.Context, round *study.Runner) (err error) {
+		rounds++
+		observer := screeningObserver{Observer: progress, isQuiet: rounds > 1}
+		if rounds == 1 {
 			progress.Notify("measuring the load as it is")
-		} else {
-			progress.Notify("trying " + humanize.Plural(round.Plan().Trials(), "change"))
-			observer = withoutNotices{progress}
+		} else if changes := round.Plan().Trials(); changes > 0 {
+			progress.Notify("trying " + humanize.Plural(changes, "change"))
 		}
 		config := p.config
 		path := filepath.Join(dir, fmt.Sprint(rounds))
@@ -37,7 +37,8 @@ func (p *preparedRun) screen(ctx context.Context, progress *progressPrinter) err
 		}
 		err = round.Execute(ctx, config, observer)
 		return cmp.Or(checkViolations(round.Run), err)
-	})
+	}
+	comparison, err := explain.Screen(ctx, p.runner, execute, func(line string) { progress.Notify("  " + line) })
 	if err != nil {
 		progress.Notify("the screening did not finish, so there is no report; its trials are in " + dir)
 		p.config.Dir.Close()
@@ -47,9 +48,26 @@ func (p *preparedRun) screen(ctx context.Context, progress *progressPrinter) err
 	return nil
 }
 
-// withoutNotices shows only the progress. A change that fails is merely not promising, and under a load that
-// stalls, most changes would repeat its error.
-type withoutNotices struct{ study.Observer }
+// screeningObserver follows one round of a screening.
+type screeningObserver struct {
+	study.Observer
+
+	// isQuiet drops the notices. A change that fails is merely not promising, and under a load that stalls,
+	// most changes would repeat its error.
+	isQuiet bool
+}
+
+// Show implements [study.Observer]. It omits what is left of the round, because each round decides whether
+// there is another, and a countdown would start again.
+func (o screeningObserver) Show(p *study.Progress) {
+	open := *p
+	open.Status = study.Status{Done: p.Done}
+	o.Observer.Show(&open)
+}
 
 // Notify implements [study.Observer].
-func (withoutNotices) Notify(string) {}
+func (o screeningObserver) Notify(message string) {
+	if !o.isQuiet {
+		o.Observer.Notify(message)
+	}
+}

@@ -146,7 +146,7 @@ func checkRecommendation(t *testing.T, dir, stdout string, remedy *answer.Varian
 	conclusion := regexp.MustCompile(`(Use|Try) ` + regexp.QuoteMeta(remedy.Name) + `, .*?\. `).FindString(unwrap(stdout))
 	require.NotEmpty(t, conclusion, stdout)
 	t.Log(conclusion)
-	commands := findAll(regexp.MustCompile(`Go on from there +\S+ (.*)`), stdout)
+	commands := findAll(regexp.MustCompile(`Next bottleneck +\S+ (.*)`), stdout)
 	require.Len(t, commands, 1, stdout)
 
 	code, reported, stderr := raftbench(t.Context(), "report", dir)

@@ -38,7 +38,7 @@ func (ip *intervalPrinter) Show(p *study.Progress) {
 		ip.printHeading(p.Job.Repetition)
 	case isMeasured && iv.Drain:
 	case isMeasured && iv.Length > 0 && !iv.Warmup:
-		_ = ip.dir.WriteProgress(progressFields(p))
+		_ = ip.dir.WriteProgress(progressFields(p, ip.part))
 		ip.Notify(formatInterval(iv))
 	default:
 		ip.progressPrinter.Show(p)

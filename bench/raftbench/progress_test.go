@@ -35,7 +35,7 @@ func TestProgressOfOnePart(t *testing.T) {
 		Status:   study.Status{Planned: 8, Remaining: 50 * time.Second},
 		Activity: lab.Activity{Job: lab.Job{Variant: &experiment.Variant{}}},
 	})
-	assert.Contains(t, terminal.String(), "experiment 1/3 throughput  trial 1 of 8  ETA 3m50s")
+	assert.Contains(t, terminal.String(), "trial 1 of 8  ETA 3m50s  experiment 1/3 throughput")
 }
 
 func TestProgressInLog(t *testing.T) {
@@ -63,23 +63,38 @@ func TestProgressFields(t *testing.T) {
 	p.Job = lab.Job{Variant: variant, Kind: results.TrialProfile}
 	p.Interval = load.Interval{Length: 500 * time.Millisecond, Operations: 1000, P50: 123456, P99: 2 * time.Millisecond}
 	assert.Equal(t,
-		"[[trial 3 of 9] [ETA 1m1s] [ops/s 2k] [p50 123 µs] [p99 2 ms] [errors 0] [profiling clients=1]]",
-		fmt.Sprint(progressFields(p)))
+		"[[variant clients=1 (profiling)] [trial 3 of 9] [ETA 1m1s] [ops/s 2k] [p50 123 µs] [p99 2 ms] [errors 0]]",
+		fmt.Sprint(progressFields(p, "")))
 	p.Interval.Operations = 999
-	assert.Contains(t, fmt.Sprint(progressFields(p)), "[p50 123 µs] [p99 –]")
+	assert.Contains(t, fmt.Sprint(progressFields(p, "")), "[p50 123 µs] [p99 –]")
 
 	p = &study.Progress{Status: study.Status{Done: 2, Planned: 9}, Running: 3, Errors: 2}
 	p.Job.Variant = variant
 	assert.Equal(t,
-		"[[trials 3-5 of 9] [ETA –] [ops/s –] [p50 –] [p99 –] [errors 2] [variant clients=1]]",
-		fmt.Sprint(progressFields(p)))
+		"[[variant clients=1] [trials 3-5 of 9] [ETA –] [ops/s –] [p50 –] [p99 –] [errors 2]]",
+		fmt.Sprint(progressFields(p, "")))
 }
 
-func TestStatusLineShowsThatItIsCut(t *testing.T) {
-	fields := [][2]string{{"p50", "1 µs"}, {"variant", "clients=16"}}
-	assert.Equal(t, "p50 1 µs  variant clients=16", statusLine(fields, 28))
-	assert.Equal(t, "p50 1 µs  variant …", statusLine(fields, 27))
-	assert.Equal(t, "p50 …", statusLine(fields, 7))
+func TestStatusLineKeepsTheName(t *testing.T) {
+	fields := [][2]string{{"variant", "clients=16"}, {"p50", "1 µs"}, {"p99", "2 ms"}}
+	assert.Equal(t, "clients=16  p50 1 µs  p99 2 ms", statusLine(fields, 30))
+	assert.Equal(t, "clients=16  p50 1 µs", statusLine(fields, 29))
+	assert.Equal(t, "clients=16", statusLine(fields, 10))
+	assert.Equal(t, "clients=…", statusLine(fields, 9))
+}
+
+func TestScreeningHasNoCountdown(t *testing.T) {
+	dir, err := rundir.Create(filepath.Join(t.TempDir(), "run"))
+	require.NoError(t, err)
+	defer dir.Close()
+
+	var terminal strings.Builder
+	printer := newProgressPrinter(&terminal, dir)
+	printer.terminal = &terminal
+	p := &study.Progress{Status: study.Status{Done: 2, Planned: 9, Remaining: time.Minute}}
+	p.Job.Variant = &experiment.Variant{Variant: results.Variant{Name: "batching=none"}}
+	screeningObserver{Observer: printer}.Show(p)
+	assert.Equal(t, eraseLine+"batching=none  ops/s –  p50 –  p99 –  errors 0", terminal.String())
 }
 
 func TestStatusLineAppearsBetweenRows(t *testing.T) {

@@ -28,5 +28,5 @@ func TestExplainPrintsStallOnceWhileScreening(t *testing.T) {
 	assert.Equal(t, exitDone, code, stderr)
 	screening, _, _ := strings.Cut(stderr, "What would help")
 	assert.Equal(t, 1, strings.Count(screening, "replication stalls"), stderr)
-	assert.Contains(t, stdout, "Go on from there")
+	assert.Contains(t, stdout, "Next bottleneck")
 }

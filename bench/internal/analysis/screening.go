@@ -7,40 +7,48 @@ import (
 	"raftlab/bench/internal/stats"
 )
 
-// Speedups says how much better a variant was than its baseline, without a confidence interval, so that a
-// single trial can select what to measure properly. primary refers to the metric that judges the two, and
-// secondary to the best of those that count beside it. Both are 1 if there is no difference or no value.
-// primary is 0 if the variant cannot handle the load, and infinite if only the baseline cannot.
-// secondary is infinite if the variant ends an overload, under which latency grows without bound.
-func (a *Analyzer) Speedups(id string) (primary, secondary float64) {
+// Speedup says how much better a variant was than its baseline by one metric. It has no confidence interval.
+type Speedup struct {
+	// Metric is the key of the metric. It is empty if Factor is not the result of comparing two values.
+	Metric string
+	// Factor is above 1 if the variant was better. It is 1 if there is no difference or no value.
+	Factor float64
+}
+
+// Speedups compares a variant with its baseline, so that a single trial can select what to measure properly.
+// primary refers to the metric that judges the two, and secondary to the best of those that count beside it.
+// The factor of primary is 0 if the variant cannot handle the load, and infinite if only the baseline cannot.
+// That of secondary is infinite if the variant ends an overload, under which latency grows without bound.
+func (a *Analyzer) Speedups(id string) (primary, secondary Speedup) {
 	v := a.samples[id]
 	g := a.Run.Design.GroupOf(id)
 	baseline := a.samples[g.Baseline]
 	metric := a.PrimaryMetric(g)
+	same := Speedup{Factor: 1}
 	switch {
 	case v.FindProblem(metric, baseline) != nil:
-		return 0, 1
+		return Speedup{Factor: 0}, same
 	case baseline.FindProblem(metric, v) != nil:
-		return math.Inf(1), 1
+		return Speedup{Factor: math.Inf(1)}, same
 	}
 
-	speedup := func(metric string) float64 {
+	speedup := func(metric string) Speedup {
 		value, usual := v.statistic(metric).Value, baseline.statistic(metric).Value
 		switch hasValues := value > 0 && usual > 0; {
 		case !hasValues:
-			return 1
+			return same
 		case results.Direction(metric) == stats.HigherIsBetter:
-			return value / usual
+			return Speedup{Metric: metric, Factor: value / usual}
 		}
-		return usual / value
+		return Speedup{Metric: metric, Factor: usual / value}
 	}
 	if baseline.Overloaded && !v.Overloaded {
-		return speedup(metric), math.Inf(1)
+		return speedup(metric), Speedup{Factor: math.Inf(1)}
 	}
-	secondary = 1
+	secondary = same
 	for _, other := range a.sideEffectMetrics(metric, baseline, nil) {
-		if haveSameLoad(v, baseline) {
-			secondary = max(secondary, speedup(other))
+		if s := speedup(other); haveSameLoad(v, baseline) && s.Factor > secondary.Factor {
+			secondary = s
 		}
 	}
 	return speedup(metric), secondary

@@ -28,7 +28,8 @@ type Progress struct {
 
 // Status says how far a run has got.
 type Status struct {
-	// Done is the number of trials that have ended, and Planned the number that is currently planned.
+	// Done is the number of trials that have ended, and Planned the number that is currently planned,
+	// or 0 if that is unknown.
 	Done, Planned int
 	// Remaining is the estimated time until the run ends, or 0 if that is unknown.
 	Remaining time.Duration

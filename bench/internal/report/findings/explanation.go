@@ -45,7 +45,7 @@ func OfExplanation(r *report.Report) report.Findings {
 	}
 	if result.Remedy != "" {
 		next := NextRequest(r.Run.Request, r.Run.Variant(result.Remedy))
-		f.Next = doc.Command{Purpose: "Go on from there", Line: next.String()}
+		f.Next = doc.Command{Purpose: "Next bottleneck", Line: next.String()}
 	} else {
 		f.Repetitions = suggestRepetitions(r)
 	}

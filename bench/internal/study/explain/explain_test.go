@@ -90,7 +90,7 @@ func (s system) explain(t *testing.T) (*report.Report, []lab.Job) {
 	runner, err := explain.Screen(t.Context(), load, func(_ context.Context, round *study.Runner) error {
 		screening.Run(t, round)
 		return nil
-	})
+	}, func(string) {})
 	require.NoError(t, err)
 
 	comparison := &labtest.Lab{Complete: s.complete}

@@ -21,11 +21,13 @@ func TestEndingAnOverloadIsPromising(t *testing.T) {
 		t.Overloaded = !has(j, "calls=batched")
 	}}
 	load := labtest.NewRunner(t, explain.Study{}, "fixed: {topology: simulated, rate: 5000}")
+	var lines []string
 	runner, err := explain.Screen(t.Context(), load, func(_ context.Context, round *study.Runner) error {
 		screening.Run(t, round)
 		return nil
-	})
+	}, func(line string) { lines = append(lines, line) })
 	require.NoError(t, err)
+	assert.Contains(t, lines, "calls=batched: handled the load (one trial)")
 
 	var promising []string
 	for _, v := range runner.Matrix.Variants {

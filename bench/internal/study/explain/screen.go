@@ -30,6 +30,7 @@ type Executor func(ctx context.Context, round *study.Runner) error
 type screening struct {
 	load     *study.Runner // is never executed
 	execute  Executor
+	notify   func(line string)
 	started  time.Time
 	baseline *results.Trial // nil before the first round
 }
@@ -50,9 +51,9 @@ func (a attempt) isPromising() bool {
 
 // Screen tries the changes that might help the only variant of load, and returns the runner that compares
 // the best ones. It adapts the experiment of load to that comparison. It fails if execute does, or if
-// the load fails for a reason other than a limit.
-func Screen(ctx context.Context, load *study.Runner, execute Executor) (*study.Runner, error) {
-	s := &screening{load: load, execute: execute, started: time.Now()}
+// the load fails for a reason other than a limit. notify receives a line about each change once it has been tried.
+func Screen(ctx context.Context, load *study.Runner, execute Executor, notify func(string)) (*study.Runner, error) {
+	s := &screening{load: load, execute: execute, notify: notify, started: time.Now()}
 	if err := s.measureBaseline(ctx); err != nil {
 		return nil, err
 	}
@@ -128,7 +129,8 @@ func (s *screening) try(ctx context.Context, changes []experiment.Change) ([]att
 		id := ids[i]
 		a := attempt{Change: change, wasTried: id != ""}
 		if a.wasTried {
-			a.speedup, a.tailSpeedup = analyzer.Speedups(id)
+			primary, secondary := analyzer.Speedups(id)
+			a.speedup, a.tailSpeedup = primary.Factor, secondary.Factor
 		}
 		attempts[i] = a
 	}
@@ -179,7 +181,12 @@ func (s *screening) measure(ctx context.Context, m *experiment.Matrix) (*results
 	if s.baseline != nil {
 		run.Trials = append(run.Trials, *s.baseline)
 	}
-	return run, s.execute(ctx, study.NewRunner(round{}, run, s.load.Experiment, m))
+	announce := func(v *results.Variant) {
+		if !v.Baseline {
+			s.notify(describeTrial(run, v))
+		}
+	}
+	return run, s.execute(ctx, study.NewRunner(round{afterTrial: announce}, run, s.load.Experiment, m))
 }
 
 // comparison returns the runner that compares some changes with the baseline.

@@ -1,0 +1,40 @@
+package explain
+
+import (
+	"math"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
+)
+
+// describeTrial says what the only trial of a change has shown: "batching=none: throughput -41% (one trial)".
+func describeTrial(run *results.Run, v *results.Variant) string {
+	return v.Name + ": " + describeSpeedups(analysis.New(run).Speedups(v.ID)) + " (one trial)"
+}
+
+// describeSpeedups words a result of [analysis.Analyzer.Speedups]. It mentions the secondary one only if that
+// is large enough to make a change promising.
+func describeSpeedups(primary, secondary analysis.Speedup) string {
+	switch {
+	case primary.Factor == 0:
+		return "did not handle the load"
+	case math.IsInf(primary.Factor, 1), math.IsInf(secondary.Factor, 1):
+		return "handled the load"
+	case primary.Metric == "":
+		return "no result"
+	case secondary.Factor >= minTailSpeedup:
+		return formatChange(primary) + ", " + formatChange(secondary)
+	}
+	return formatChange(primary)
+}
+
+// formatChange returns a metric with the change of its value: "p99 latency -72%".
+func formatChange(s analysis.Speedup) string {
+	ratio := s.Factor
+	if results.Direction(s.Metric) != stats.HigherIsBetter {
+		ratio = 1 / ratio
+	}
+	return results.MetricByKey(s.Metric).Quantity + " " + humanize.Delta(ratio)
+}
