@@ -27,7 +27,7 @@ func TestRecordingDoesNotAllocate(t *testing.T) {
 			n.recordFrame(m, frames, i)
 			r.Received(frames[i].id())
 		}
-		n.recordDropped(m)
+		n.recordDropped(m, 0)
 		r.BeginWALWrite(r.Summarize(m.Entries...), 0)
 		r.EndWALWrite(true)
 	}))

@@ -27,6 +27,7 @@ type Message struct {
 	Term, Index       uint64
 	Entries           Entries
 	Chunk, Chunks     uint32
+	ExceededLimit     uint32
 	Rejected, Dropped bool
 }
 
@@ -76,17 +77,18 @@ func (e *event) addTo(r *labv1.Recording) {
 	switch e.kind {
 	case sent:
 		r.Sent = append(r.Sent, &labv1.SentMessage{
-			UnixNanos: e.at,
-			Id:        e.ID.toProto(),
-			Type:      e.Type,
-			Bytes:     uint64(e.Bytes),
-			Term:      e.Term,
-			Index:     e.Index,
-			Rejected:  e.Rejected,
-			Entries:   e.Entries.toProto(),
-			Chunk:     e.Chunk,
-			Chunks:    e.Chunks,
-			Dropped:   e.Dropped,
+			UnixNanos:     e.at,
+			Id:            e.ID.toProto(),
+			Type:          e.Type,
+			Bytes:         uint64(e.Bytes),
+			Term:          e.Term,
+			Index:         e.Index,
+			Rejected:      e.Rejected,
+			Entries:       e.Entries.toProto(),
+			Chunk:         e.Chunk,
+			Chunks:        e.Chunks,
+			Dropped:       e.Dropped,
+			ExceededLimit: uint64(e.ExceededLimit),
 		})
 	case received:
 		r.Received = append(r.Received, &labv1.ReceivedMessage{UnixNanos: e.at, Id: e.ID.toProto()})

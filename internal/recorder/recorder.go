@@ -142,6 +142,27 @@ func (r *Recorder) Summarize(entries ...*raftpb.Entry) Entries {
 // arrive before it was sent.
 func (r *Recorder) Sent(m Message) { r.record(event{kind: sent, Message: m}) }
 
+// RejectedAsTooLarge records that a peer's gRPC has ended the connection with the given epoch, because a message
+// exceeded a limit in bytes. gRPC does not say which one, but it must be the first that was larger. This works even
+// if the budget has been used since. It does nothing if r is nil.
+func (r *Recorder) RejectedAsTooLarge(peer, epoch uint64, limit int) {
+	if r == nil {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.current == nil {
+		return
+	}
+	for i := range r.current.events {
+		e := &r.current.events[i]
+		if e.kind == sent && e.ID.To == peer && e.ID.Epoch == epoch && !e.ID.Response && e.Bytes > limit {
+			e.ExceededLimit = uint32(limit)
+			return
+		}
+	}
+}
+
 // Received records that a message has arrived. It must be called before the node acts on the message.
 func (r *Recorder) Received(id MessageID) { r.record(event{kind: received, Message: Message{ID: id}}) }
 

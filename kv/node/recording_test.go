@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"sync"
@@ -147,6 +148,33 @@ func TestRecordingOfAppends(t *testing.T) {
 				assert.InDelta(t, tt.puts*tt.size, bytes, 1000)
 			}
 		})
+	}
+}
+
+func TestRecordingOfAnOversizedAppend(t *testing.T) {
+	const settings = "max-message-size=8KiB packing=entry batching=linger linger=20ms "
+	for chunking, wantDropped := range map[string]bool{
+		"chunking=reactive": false, "chunking=reactive peer-transport=unary": false, "chunking=none": true,
+	} {
+		r := recordCluster(t, settings+chunking, func(t *testing.T, c *virtualCluster) {
+			ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+			defer cancel()
+			cl := c.newClient(t, 1, true)
+			var puts sync.WaitGroup
+			for i := range uint64(3) {
+				puts.Go(func() { assert.Equal(t, wantDropped, putOp(3000)(ctx, cl, i) != nil, chunking) })
+			}
+			puts.Wait()
+		})
+		followers := map[uint64]bool{}
+		for _, m := range r.byNode[1].GetSent() {
+			require.Equal(t, m.GetBytes() > 8<<10, m.GetExceededLimit() > 0, "%s: %v", chunking, m)
+			if m.GetExceededLimit() > 0 {
+				followers[m.GetId().GetTo()] = true
+				assert.Equal(t, wantDropped, m.GetDropped(), chunking)
+			}
+		}
+		assert.Len(t, followers, 2, chunking)
 	}
 }
 

@@ -1169,9 +1169,12 @@ type SentMessage struct {
 	// transfer has the total.
 	Chunk  uint32 `protobuf:"varint,9,opt,name=chunk,proto3" json:"chunk,omitempty"`
 	Chunks uint32 `protobuf:"varint,10,opt,name=chunks,proto3" json:"chunks,omitempty"`
-	// An injected fault dropped it before it was queued, so its ID has no epoch or sequence,
-	// and its size is approximate.
-	Dropped       bool `protobuf:"varint,11,opt,name=dropped,proto3" json:"dropped,omitempty"`
+	// It was never passed to gRPC, because of an injected fault or of exceeded_limit. Its ID
+	// then has no epoch or sequence, and its size is approximate.
+	Dropped bool `protobuf:"varint,11,opt,name=dropped,proto3" json:"dropped,omitempty"`
+	// The size limit in bytes that it exceeded, or 0. Either the receiver's gRPC rejected it,
+	// or the sender knew the limit and dropped it.
+	ExceededLimit uint64 `protobuf:"varint,12,opt,name=exceeded_limit,json=exceededLimit,proto3" json:"exceeded_limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1281,6 +1284,13 @@ func (x *SentMessage) GetDropped() bool {
 		return x.Dropped
 	}
 	return false
+}
+
+func (x *SentMessage) GetExceededLimit() uint64 {
+	if x != nil {
+		return x.ExceededLimit
+	}
+	return 0
 }
 
 // ReceivedMessage says when gRPC delivered a whole message.
@@ -1652,7 +1662,7 @@ const file_raftlab_lab_v1_lab_proto_rawDesc = "" +
 	"\x02to\x18\x02 \x01(\x04R\x02to\x12\x14\n" +
 	"\x05epoch\x18\x03 \x01(\x04R\x05epoch\x12\x1a\n" +
 	"\bsequence\x18\x04 \x01(\x04R\bsequence\x12\x1a\n" +
-	"\bresponse\x18\x05 \x01(\bR\bresponse\"\xc2\x02\n" +
+	"\bresponse\x18\x05 \x01(\bR\bresponse\"\xe9\x02\n" +
 	"\vSentMessage\x12\x1d\n" +
 	"\n" +
 	"unix_nanos\x18\x01 \x01(\x03R\tunixNanos\x12)\n" +
@@ -1666,7 +1676,8 @@ const file_raftlab_lab_v1_lab_proto_rawDesc = "" +
 	"\x05chunk\x18\t \x01(\rR\x05chunk\x12\x16\n" +
 	"\x06chunks\x18\n" +
 	" \x01(\rR\x06chunks\x12\x18\n" +
-	"\adropped\x18\v \x01(\bR\adropped\"[\n" +
+	"\adropped\x18\v \x01(\bR\adropped\x12%\n" +
+	"\x0eexceeded_limit\x18\f \x01(\x04R\rexceededLimit\"[\n" +
 	"\x0fReceivedMessage\x12\x1d\n" +
 	"\n" +
 	"unix_nanos\x18\x01 \x01(\x03R\tunixNanos\x12)\n" +
