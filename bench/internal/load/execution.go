@@ -221,7 +221,8 @@ func (e *execution) sleepUntil(ctx context.Context, deadline time.Duration, inte
 }
 
 // perform carries out the current operation of a workload, and returns the result and the completion
-// time. The result of a read-modify-write is that of its get, with the error of either half.
+// time. The result of a read-modify-write is that of its get, with the log index of its put and the
+// error of either half.
 func (e *execution) perform(
 	ctx context.Context, client int, sender Sender, work *workload, start time.Duration,
 ) (result Result, end time.Duration) {
@@ -236,7 +237,7 @@ func (e *execution) perform(
 	}
 	// The put invalidates the content of result.Value, but the recorder needs only its length.
 	put, end := e.send(ctx, client, sender, work.keyIndex, &work.op, end)
-	result.Err = put.Err
+	result.LogIndex, result.Err = put.LogIndex, put.Err
 	return result, end
 }
 

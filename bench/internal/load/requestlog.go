@@ -14,6 +14,8 @@ type Request struct {
 	Class string
 	// Bytes is the size of its values.
 	Bytes int
+	// LogIndex is that of its [Result].
+	LogIndex uint64
 	// Error is the name of a gRPC status code, or empty if the operation succeeded.
 	Error string
 }
@@ -58,11 +60,12 @@ func (e *execution) logRequest(client int, op *Op, result *Result, start, end ti
 		return
 	}
 	r := Request{
-		Client: client,
-		Start:  e.base.Add(start),
-		End:    e.base.Add(end),
-		Class:  e.cfg.classTags()[op.class()],
-		Bytes:  int(e.cfg.bytesOf(op, result)),
+		Client:   client,
+		Start:    e.base.Add(start),
+		End:      e.base.Add(end),
+		Class:    e.cfg.classTags()[op.class()],
+		Bytes:    int(e.cfg.bytesOf(op, result)),
+		LogIndex: result.LogIndex,
 	}
 	if result.Err != nil {
 		r.Error = errorCode(result.Err).String()

@@ -17,14 +17,14 @@ func TestRequestLogKeepsWhatOverlapsItsStretch(t *testing.T) {
 	e.logRequest(0, put, &Result{}, 0, 1)
 	log.Start(at(10), 1)
 	e.logRequest(0, put, &Result{}, 1, 9)
-	e.logRequest(0, put, &Result{}, 9, 20)
+	e.logRequest(0, put, &Result{LogIndex: 7}, 9, 20)
 	e.logRequest(0, put, &Result{}, 21, 30)
 	e.logRequest(1, put, &Result{Err: context.DeadlineExceeded}, 15, 90)
 
 	requests, fullAt := log.Requests()
 	assert.Equal(t, at(20), fullAt)
 	assert.Equal(t, []Request{
-		{Client: 0, Start: at(9), End: at(20), Class: "put", Bytes: 8},
+		{Client: 0, Start: at(9), End: at(20), Class: "put", Bytes: 8, LogIndex: 7},
 		{Client: 1, Start: at(15), End: at(90), Class: "put", Bytes: 8, Error: "DeadlineExceeded"},
 	}, requests)
 }

@@ -72,6 +72,8 @@ type Result struct {
 	// ModRevision is the store revision that last modified the key. It is 0 if the key does not
 	// exist or the target has no revisions.
 	ModRevision uint64
+	// LogIndex is the index of the Raft log entry of a put. It is 0 if the target does not report one.
+	LogIndex uint64
 	// Found reports whether a get found its key.
 	Found bool
 	// Value is the value that a get found. It is owned by the sender and valid until its next call.

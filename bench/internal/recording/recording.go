@@ -42,6 +42,10 @@ type Message struct {
 	Bytes int `json:"bytes"`
 	// Entries is the number of log entries.
 	Entries int `json:"entries,omitempty"`
+	// Indexes are those of the entries. Each fragment of an entry has the index of that entry.
+	Indexes IndexRange `json:"indexes,omitzero"`
+	// Acknowledged is the index up to which a MsgAppResp acknowledges the log. It is 0 for any other message.
+	Acknowledged uint64 `json:"acknowledged,omitempty"`
 	// Writes is the number of the clients' writes in them. One that is split counts with its last chunk.
 	Writes int `json:"writes,omitempty"`
 	// Chunk counts from 1 to Chunks. Both are 0 if nothing was split, and Chunks also if it is unknown.
@@ -51,14 +55,36 @@ type Message struct {
 	Paced bool `json:"paced,omitempty"`
 	// Rejected reports that the message rejects an append or a vote.
 	Rejected bool `json:"rejected,omitempty"`
-	// Dropped reports that an injected fault dropped the message.
+	// Dropped reports that the message was never passed to gRPC, because of an injected fault or of ExceededLimit.
 	Dropped bool `json:"dropped,omitempty"`
+	// ExceededLimit is the size limit in bytes that the message exceeded, or 0. Unless the message was Dropped,
+	// the receiver's gRPC rejected it.
+	ExceededLimit int `json:"exceeded_limit,omitempty"`
 }
+
+// IndexRange is a range of indexes of the Raft log, including both ends. The zero value is empty.
+type IndexRange struct {
+	First uint64 `json:"first"`
+	Last  uint64 `json:"last"`
+}
+
+// Overlaps reports whether two ranges have an index in common.
+func (r IndexRange) Overlaps(other IndexRange) bool {
+	return max(r.First, other.First, 1) <= min(r.Last, other.Last)
+}
+
+// Contains reports whether an index is in the range.
+func (r IndexRange) Contains(index uint64) bool { return r.Overlaps(IndexRange{index, index}) }
 
 // Some values of [Message.Type].
 const (
-	TypeAppend   = "MsgApp"
-	TypeSnapshot = "MsgSnap"
+	TypeAppend            = "MsgApp"
+	TypeAppendResponse    = "MsgAppResp"
+	TypeHeartbeat         = "MsgHeartbeat"
+	TypeHeartbeatResponse = "MsgHeartbeatResp"
+	TypeReadIndex         = "MsgReadIndex"
+	TypeReadIndexResponse = "MsgReadIndexResp"
+	TypeSnapshot          = "MsgSnap"
 	// TypeResponse is the response of a unary RPC, or an acknowledgment within the transfer of a snapshot.
 	TypeResponse = "response"
 	// TypeUnknown is the type of a message that is [OnlyReceived], because only the sender describes it.
@@ -83,6 +109,7 @@ type Write struct {
 	Start, End time.Duration `json:"-"`
 	Bytes      int           `json:"bytes"`
 	Entries    int           `json:"entries,omitempty"`
+	Indexes    IndexRange    `json:"indexes,omitzero"`
 	// Writes is the number of the clients' writes in the entries.
 	Writes int `json:"writes,omitempty"`
 	// Synced is false for a write without an fsync.
@@ -122,6 +149,9 @@ type Request struct {
 	Class string `json:"class"`
 	// Bytes is the size of the values that were written or read.
 	Bytes int `json:"bytes"`
+	// Index is that of the log entry of a write, from the applied_index of its response. With chunking=paced, that
+	// entry is its last chunk. It is 0 for a read, and for a write that failed.
+	Index uint64 `json:"index,omitempty"`
 	// Error is the name of a gRPC status code, or empty if the request succeeded.
 	Error string `json:"error,omitempty"`
 }

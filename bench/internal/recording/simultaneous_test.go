@@ -22,7 +22,7 @@ func TestSimultaneousMessagesAreApartOnlyInTheFile(t *testing.T) {
 
 	decompressed, err := gzip.NewReader(&data)
 	require.NoError(t, err)
-	var file traceFile[any]
+	var file traceFile
 	require.NoError(t, json.NewDecoder(decompressed).Decode(&file))
 	var timestamps []microseconds
 	for _, e := range file.Events {

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"slices"
 	"strconv"
 	"time"
 )
@@ -17,9 +16,9 @@ import (
 // them. The arguments of an event are the fields of its item, except for the times.
 
 // traceFile is the JSON object format of a trace.
-type traceFile[Args any] struct {
-	Events []traceEvent[Args] `json:"traceEvents"`
-	Header traceHeader        `json:"otherData"`
+type traceFile struct {
+	Events []traceEvent[any] `json:"traceEvents"`
+	Header traceHeader       `json:"otherData"`
 }
 
 type traceHeader struct {
@@ -72,8 +71,6 @@ const (
 
 	// labProcess has the clients and the faults. Its ID is above those of the nodes.
 	labProcess = 1000
-	// maxFileBytes limits what Read decompresses, at several times the largest recording.
-	maxFileBytes = 128 << 20
 )
 
 // Write writes the recording in the Trace Event Format, compressed with gzip.
@@ -134,7 +131,7 @@ type instant struct {
 }
 
 type traceBuilder struct {
-	traceFile[any]
+	traceFile
 	threads map[track]uint64
 	ends    map[instant]int // the number of ends of messages so far
 }
@@ -182,85 +179,4 @@ func (b *traceBuilder) addMessageEnd(t track, category, name string, at time.Dur
 	e := b.add(t, category, name, at+shift, at+shift, args)
 	e.Shift = shift
 	return e
-}
-
-// Read reads what [Recording.Write] has written. It fails if the file is damaged or contradicts itself.
-func Read(r io.Reader) (*Recording, error) {
-	decompressed, err := gzip.NewReader(r)
-	if err != nil {
-		return nil, err
-	}
-	data, err := io.ReadAll(io.LimitReader(decompressed, maxFileBytes))
-	if err != nil {
-		return nil, err
-	}
-	var file traceFile[json.RawMessage]
-	if err := json.Unmarshal(data, &file); err != nil {
-		return nil, err
-	}
-
-	h := file.Header
-	rec := &Recording{Start: h.Start, End: h.End, Nodes: h.Nodes, Lost: h.Lost, Simulated: h.Simulated}
-	flows := map[string]int{} // indexes of rec.Messages
-	for i, e := range file.Events {
-		start := h.Origin + e.Timestamp.duration() - e.Shift
-		end := start + e.Duration.duration()
-		switch e.Category {
-		case categorySent, categoryReceived:
-			if sent, ok := flows[e.Flow]; ok && e.FlowIn {
-				rec.Messages[sent].Received = start
-				break
-			}
-			flows[e.Flow] = len(rec.Messages)
-			err = appendItem(&rec.Messages, Message{Sent: start, Received: start}, e.Args)
-		case categoryWrite:
-			err = appendItem(&rec.Writes, Write{Start: start, End: end}, e.Args)
-		case categoryRole:
-			err = appendItem(&rec.Roles, Role{At: start}, e.Args)
-		case categoryFault:
-			err = appendItem(&rec.Faults, Fault{At: start}, e.Args)
-		case categoryRequest:
-			err = appendItem(&rec.Requests, Request{Start: start, End: end}, e.Args)
-		}
-		if err != nil {
-			return nil, fmt.Errorf("event %d: %w", i+1, err)
-		}
-	}
-	if err := rec.validate(); err != nil {
-		return nil, err
-	}
-	return rec, nil
-}
-
-// appendItem completes an item that has only its times, and appends it to a list.
-func appendItem[T item](list *[]T, it T, args json.RawMessage) error {
-	err := json.Unmarshal(args, &it)
-	*list = append(*list, it)
-	return err
-}
-
-// validate checks what the users of a recording rely on.
-func (r *Recording) validate() error {
-	if r.End <= r.Start || len(r.Nodes) == 0 {
-		return errors.New("the stretch is empty")
-	}
-	for _, id := range r.mentionedNodes() {
-		if !slices.Contains(r.Nodes, id) {
-			return fmt.Errorf("node %d is unknown", id)
-		}
-	}
-	return errors.Join(checkTimes(r.Messages), checkTimes(r.Writes), checkTimes(r.Roles), checkTimes(r.Faults),
-		checkTimes(r.Requests))
-}
-
-func checkTimes[T item](items []T) error {
-	previous := time.Duration(math.MinInt64)
-	for _, it := range items {
-		start, end := it.span()
-		if start < previous || end < start {
-			return fmt.Errorf("the times of %+v are out of order", it)
-		}
-		previous = start
-	}
-	return nil
 }

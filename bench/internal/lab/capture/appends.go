@@ -13,7 +13,7 @@ func CountAppends(r *recording.Recording) results.Appends {
 
 	var a results.Appends
 	for _, m := range r.Messages {
-		if m.Type != recording.TypeAppend || m.Entries == 0 || m.Dropped {
+		if m.Type != recording.TypeAppend || m.Entries == 0 || m.Dropped || m.ExceededLimit > 0 {
 			continue
 		}
 		if m.Paced {

@@ -49,7 +49,7 @@ func (s *sources) join() *recording.Recording {
 	}
 	for _, q := range s.requests {
 		r.Requests = append(r.Requests, recording.Request{
-			Client: q.Client, Class: q.Class, Bytes: q.Bytes, Error: q.Error,
+			Client: q.Client, Class: q.Class, Bytes: q.Bytes, Index: q.LogIndex, Error: q.Error,
 			Start: q.Start.Sub(s.windowStart), End: q.End.Sub(s.windowStart),
 		})
 	}
@@ -96,6 +96,7 @@ func (s *sources) addNode(r *recording.Recording, p part) {
 			End:        s.offset(w.GetEndUnixNanos()),
 			Bytes:      int(w.GetBytes()),
 			Entries:    int(w.GetEntries().GetCount()),
+			Indexes:    indexesOf(w.GetEntries()),
 			Writes:     int(w.GetEntries().GetWrites()),
 			Synced:     w.GetSynced(),
 			Unfinished: w.GetEndUnixNanos() == 0,
@@ -155,25 +156,34 @@ func (s *sources) messages() []recording.Message {
 func (s *sources) sentMessage(sent *labv1.SentMessage) recording.Message {
 	at, entries := s.offset(sent.GetUnixNanos()), sent.GetEntries()
 	m := recording.Message{
-		From:     sent.GetId().GetFrom(),
-		To:       sent.GetId().GetTo(),
-		Sent:     at,
-		Received: at,
-		Seen:     recording.OnlySent,
-		Type:     cmp.Or(typeNames[sent.GetType()], sent.GetType()),
-		Bytes:    int(sent.GetBytes()),
-		Entries:  int(entries.GetCount()),
-		Writes:   int(entries.GetWrites()),
-		Chunk:    int(sent.GetChunk()),
-		Chunks:   int(sent.GetChunks()),
-		Paced:    entries.GetPacedCount() > 0,
-		Rejected: sent.GetRejected(),
-		Dropped:  sent.GetDropped(),
+		From:          sent.GetId().GetFrom(),
+		To:            sent.GetId().GetTo(),
+		Sent:          at,
+		Received:      at,
+		Seen:          recording.OnlySent,
+		Type:          cmp.Or(typeNames[sent.GetType()], sent.GetType()),
+		Bytes:         int(sent.GetBytes()),
+		Entries:       int(entries.GetCount()),
+		Indexes:       indexesOf(entries),
+		Writes:        int(entries.GetWrites()),
+		Chunk:         int(sent.GetChunk()),
+		Chunks:        int(sent.GetChunks()),
+		Paced:         entries.GetPacedCount() > 0,
+		Rejected:      sent.GetRejected(),
+		Dropped:       sent.GetDropped(),
+		ExceededLimit: int(sent.GetExceededLimit()),
+	}
+	if m.Type == recording.TypeAppendResponse && !m.Rejected {
+		m.Acknowledged = sent.GetIndex()
 	}
 	if m.Paced {
 		m.Chunk, m.Chunks = int(entries.GetPacedChunk()), int(entries.GetPacedChunks())
 	}
 	return m
+}
+
+func indexesOf(entries *labv1.Entries) recording.IndexRange {
+	return recording.IndexRange{First: entries.GetFirstIndex(), Last: entries.GetLastIndex()}
 }
 
 // typeNames translates the types of messages that are not Raft's.

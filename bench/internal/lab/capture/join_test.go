@@ -72,11 +72,12 @@ func TestNodesOfAnOlderBuildLeaveNoRecording(t *testing.T) {
 	assert.Nil(t, newSources(nil, nil, nil).join())
 }
 
-func TestAppendsAtTheBoundsAreNotCounted(t *testing.T) {
+func TestPartialAndRejectedAppendsAreNotCounted(t *testing.T) {
 	var r recording.Recording
 	for _, chunk := range []int{2, 3, 1, 2, 3, 1} {
 		m := recording.Message{Type: recording.TypeAppend, Entries: 1, Writes: 2, Chunk: chunk, Chunks: 3}
 		r.Messages = append(r.Messages, m)
 	}
+	r.Messages = append(r.Messages, recording.Message{Type: recording.TypeAppend, Entries: 1, ExceededLimit: 1})
 	assert.Equal(t, results.Appends{Count: 1, Writes: 6, Chunks: 3, MaxChunks: 3}, CountAppends(&r))
 }
