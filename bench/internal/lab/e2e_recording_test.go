@@ -13,7 +13,9 @@ import (
 
 	"raftlab/bench/internal/recording"
 	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/report/page"
+	"raftlab/bench/internal/report/plot"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study/all"
 	"raftlab/internal/simnet"
@@ -31,7 +33,8 @@ func record(t *testing.T, settings string) (*recording.Recording, *report.Report
 	require.NoError(t, err)
 	r, err := all.Load(dir)
 	require.NoError(t, err)
-	rec := r.Recording("v01")
+	rec, err := r.Recording("v01")
+	require.NoError(t, err)
 	require.NotNil(t, rec)
 	return rec, r
 }
@@ -47,11 +50,13 @@ func TestRecordingMatchesArithmetic(t *testing.T) {
 	puts := slices.DeleteFunc(rec.Requests, func(q recording.Request) bool { return q.Start < rec.Start })
 	require.GreaterOrEqual(t, len(puts), 5)
 	for _, put := range puts {
-		assert.Equal(t, recording.Request{Start: put.Start, End: put.End, Class: "put", Bytes: 1 << 20}, put)
+		want := recording.Request{Start: put.Start, End: put.End, Class: "put", Bytes: 1 << 20, Index: put.Index}
+		assert.Equal(t, want, put)
 		chunks := map[uint64][]int{}
 		for _, m := range rec.Messages {
 			if m.Entries > 0 && put.Start <= m.Sent && m.Sent < put.End {
 				chunks[m.To] = append(chunks[m.To], m.Chunk)
+				assert.True(t, m.Indexes.Contains(put.Index))
 				assert.GreaterOrEqual(t, m.Received-m.Sent, linkDelay-hopJitter)
 			}
 		}
@@ -61,6 +66,7 @@ func TestRecordingMatchesArithmetic(t *testing.T) {
 		for _, w := range rec.Writes {
 			if w.Synced && w.Writes == 1 && put.Start <= w.Start && w.End <= put.End {
 				durable[w.Node] = true
+				assert.True(t, w.Indexes.Contains(put.Index))
 				assert.GreaterOrEqual(t, w.End-w.Start, diskDelay)
 			}
 		}
@@ -73,10 +79,32 @@ func TestRecordingMatchesArithmetic(t *testing.T) {
 
 	file := filepath.Join(r.Dir, r.RecordedTrial("v01").Recording)
 	require.NoError(t, os.Truncate(file, 100))
-	assert.Nil(t, r.Recording("v01"))
+	_, err := r.Recording("v01")
+	assert.ErrorContains(t, err, "is damaged")
 	assert.NoError(t, page.Save(r), "with a damaged recording")
 	require.NoError(t, os.Remove(file))
 	assert.NoError(t, page.Save(r), "without the recording")
+}
+
+// stepsOf returns the labels of the steps in the first panel of a diagram.
+func stepsOf(d *chart.Sequence) (labels []string) {
+	for _, step := range d.Panels[0].Steps {
+		labels = append(labels, step.Label)
+	}
+	return labels
+}
+
+func TestDiagramFollowsARequestAmongOthers(t *testing.T) {
+	const wal, far = "clients: 16, storage: wal, disk-delay: 10ms, link-delay: 1ms, ", "clients: 4, link-delay: 5ms, "
+	for settings, want := range map[string]string{
+		wal + "raft-loop: serial":       `fsync on the leader; append to node .; .*fsync on node .; acknowledgment`,
+		wal + "calls: batched":          `append to node .; .*fsync on node .; acknowledgment`,
+		far + "op: rmw":                 `^the get, then to the leader; append to node .; acknowledgment`,
+		far + "op: get, read: follower": `ReadIndex request.*heartbeat.*ReadIndex response`,
+	} {
+		_, r := record(t, settings)
+		assert.Regexp(t, want, strings.Join(stepsOf(plot.SequenceDiagrams(r)[0]), "; "), settings)
+	}
 }
 
 func TestRecordingShowsAFailoverAndARestart(t *testing.T) {

@@ -107,6 +107,7 @@ var (
 	StorageWAL         = Storage.With("wal")
 	SyncBatched        = Sync.With("batched")
 	SyncNever          = Sync.With("never")
+	LoopBlocking       = RaftLoop.With("blocking")
 	LoopSerial         = RaftLoop.With("serial")
 	ReadLease          = Read.With("lease")
 	ReadFollower       = Read.With("follower")

@@ -1,6 +1,9 @@
 package report
 
 import (
+	"errors"
+	"fmt"
+	"io/fs"
 	"os"
 	"slices"
 
@@ -30,21 +33,25 @@ func WritesPerAppend(a results.Appends) string {
 	return "1 write per append"
 }
 
-// Recording reads the recording of the variant with the given ID from the run directory. It returns nil if
-// there is none, or if the file is missing or damaged.
-func (r *Report) Recording(variantID string) *recording.Recording {
+// Recording reads the recording of the variant with the given ID from the run directory. It returns nil without
+// an error if there is none, or if its file has been removed, as it may be to save space. The error names a file
+// that is damaged or cannot be opened.
+func (r *Report) Recording(variantID string) (*recording.Recording, error) {
 	t := r.RecordedTrial(variantID)
 	if t == nil || r.Dir == "" {
-		return nil
+		return nil, nil
 	}
 	file, err := os.OpenInRoot(r.Dir, t.Recording) // the run may come from an untrusted source
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
 	if err != nil {
-		return nil
+		return nil, err
 	}
 	defer func() { _ = file.Close() }()
 	rec, err := recording.Read(file)
 	if err != nil {
-		return nil
+		return nil, fmt.Errorf("%s is damaged: %w", t.Recording, err)
 	}
-	return rec
+	return rec, nil
 }

@@ -12,62 +12,75 @@ import (
 	"raftlab/bench/internal/xslices"
 )
 
-// SequenceSection shows the recorded messages, and says where to see all of them.
+// SequenceSection shows the recorded messages, and says where to see all of them. It warns of a recording that
+// cannot be read.
 func SequenceSection(r *report.Report) doc.Section {
+	recs := readRecordings(r)
+	var blocks []doc.Block
+	if len(recs.warnings) > 0 {
+		blocks = append(blocks, doc.Note{Severity: doc.Warning, Items: recs.warnings})
+	}
 	var charts doc.Charts
-	for _, diagram := range SequenceDiagrams(r) {
+	for _, diagram := range recs.diagrams(r) {
 		charts = append(charts, diagram)
 	}
-	if len(charts) == 0 {
+	if len(charts) > 0 {
+		files := phrase.Join(" or ", recs.files...)
+		hint := "To zoom and search, open " + files + " from the run directory at ui.perfetto.dev."
+		blocks = append(blocks, charts, doc.Paragraph{Text: hint, Tone: doc.Soft})
+	}
+	if len(blocks) == 0 {
 		return doc.Section{}
 	}
-	var files []string
-	for _, v := range sequenceVariants(r) {
-		files = append(files, r.RecordedTrial(v.Variant.ID).Recording)
-	}
-	hint := doc.Paragraph{
-		Text: "To zoom and search, open " + phrase.Join(" or ", files...) + " from the run directory at ui.perfetto.dev.",
-		Tone: doc.Soft,
-	}
-	return doc.Section{ID: "messages", Title: "Messages", Detail: doc.Full, Blocks: []doc.Block{charts, hint}}
+	return doc.Section{ID: "messages", Title: "Messages", Detail: doc.Full, Blocks: blocks}
 }
 
-// SequenceDiagrams draws the requests of a run's deciding pair side by side, and then any transfer of a
-// snapshot. It reads the recordings, and returns nil if there are none.
-func SequenceDiagrams(r *report.Report) []*chart.Sequence {
+// SequenceDiagrams draws the requests of a run's deciding pair side by side, then any transfer of a snapshot, and
+// any append that exceeded the size limit. It reads the recordings, and returns nil if none is readable.
+func SequenceDiagrams(r *report.Report) []*chart.Sequence { return readRecordings(r).diagrams(r) }
+
+// recordings are those of the variants that a report draws.
+type recordings struct {
+	sides      []sequence.Variant // the readable ones
+	files      []string           // of sides
+	conditions string             // the settings that sides share
+	warnings   []string           // about the others
+}
+
+func readRecordings(r *report.Report) *recordings {
 	variants := sequenceVariants(r)
-	var sides []sequence.Variant
+	recs := &recordings{}
 	for i, v := range variants {
-		if rec := r.Recording(v.Variant.ID); rec != nil {
-			other := variants[len(variants)-1-i]
-			sides = append(sides, sequence.Variant{
-				Name:      distinguishingSettings(r, v, other),
-				Result:    phrase.Join(", ", primaryResult(r, v), distinguishingBatchSize(r, v, other)),
-				Recording: rec,
-			})
+		rec, err := r.Recording(v.Variant.ID)
+		if err != nil {
+			recs.warnings = append(recs.warnings, "A diagram is missing, because "+err.Error()+".")
 		}
+		if rec == nil {
+			continue
+		}
+		other := variants[len(variants)-1-i]
+		side := sequence.Variant{Name: distinguishingSettings(r, v, other), Settings: v.Variant.Config, Recording: rec}
+		if v != other {
+			side.Result = phrase.Join(", ", primaryResult(r, v), distinguishingBatchSize(r, v, other))
+		}
+		recs.sides = append(recs.sides, side)
+		recs.files = append(recs.files, r.RecordedTrial(v.Variant.ID).Recording)
 	}
-	var requests *chart.Sequence
-	switch len(sides) {
-	case 0:
-		return nil
-	case 1:
-		requests = sequence.Single(sides[0].Recording)
-	default:
-		requests = sequence.Pair(sides[0], sides[1])
+	if len(recs.sides) > 0 {
+		recs.conditions = r.SharedLabel(variants...)
 	}
-	conditions := r.SharedLabel(variants...)
-	if len(sides) == 1 {
-		conditions = phrase.Join(", ", conditions, sides[0].Name)
+	if len(recs.sides) == 1 {
+		recs.conditions = phrase.Join(", ", recs.conditions, recs.sides[0].Name)
 	}
-	var diagrams []*chart.Sequence
-	for _, d := range []*chart.Sequence{requests, sequence.Snapshots(sides...)} {
-		if d != nil {
-			d.Title = phrase.Join(", with ", d.Title, conditions)
-			if simulation := results.SimulationOf(r.Run); simulation.IsTotal() { // see Figures
-				d.Caption = phrase.Join(" ", d.Caption, "("+simulation.Label()+")")
-			}
-			diagrams = append(diagrams, d)
+	return recs
+}
+
+func (recs *recordings) diagrams(r *report.Report) []*chart.Sequence {
+	diagrams := sequence.Diagrams(recs.sides...)
+	for _, d := range diagrams {
+		d.Title = phrase.Join(", with ", d.Title, recs.conditions)
+		if simulation := results.SimulationOf(r.Run); simulation.IsTotal() { // see Figures
+			d.Title += " (" + simulation.Label() + ")"
 		}
 	}
 	return diagrams

@@ -63,6 +63,10 @@ func TestSequenceDiagramShowsTheDecidingPair(t *testing.T) {
 	assert.Equal(t, "batching=greedy", panels[0].Title)
 	assert.Equal(t, "batching=adaptive", panels[1].Title)
 
+	assert.NotContains(t, reporttest.RenderHTML(t, r), "is damaged")
+	require.NoError(t, os.Truncate(file, 100))
+	assert.Contains(t, reporttest.RenderHTML(t, r), "A diagram is missing, because messages.json.gz is damaged: ")
+
 	require.NoError(t, os.Remove(file))
 	assert.NotContains(t, reporttest.RenderHTML(t, r), `id="messages"`)
 }

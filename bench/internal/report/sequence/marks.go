@@ -25,6 +25,23 @@ var classStyles = map[string]chart.Style{
 	"scan": olive, "insert": green, "rmw": pink,
 }
 
+// acknowledgment is the kind of one that a write waited for.
+var acknowledgment = chart.Kind{Name: "acknowledgment", Style: ink}
+
+// The kinds of the appends that exceeded the size limit.
+var (
+	rejectedAppend = chart.Kind{Name: "append rejected by gRPC", Style: red}
+	unsentAppend   = chart.Kind{Name: "append too large to send", Style: red}
+)
+
+// readKinds are the kinds of the messages that may have confirmed a read, by type.
+var readKinds = map[string]chart.Kind{
+	recording.TypeReadIndex:         {Name: "ReadIndex request", Style: pink},
+	recording.TypeHeartbeat:         {Name: "heartbeat", Style: blue},
+	recording.TypeHeartbeatResponse: {Name: "heartbeat response", Style: blue.Dashed()},
+	recording.TypeReadIndexResponse: {Name: "ReadIndex response", Style: pink.Dashed()},
+}
+
 func className(class string) string {
 	if class == "rmw" {
 		return "read-modify-write"
@@ -86,11 +103,22 @@ func messageArrow(m recording.Message, from, to, largeSize int) chart.Arrow {
 	if m.Rejected {
 		took += ", rejects"
 	}
+	if m.ExceededLimit > 0 {
+		took = "exceeds the limit of " + size(m.ExceededLimit)
+	}
 	a.Interval = chart.Interval{
 		Kind: messageKind(m, largeSize), Start: m.Sent, End: m.Received,
 		Tooltip: phrase.Join(", ", m.Type, chunk, writes(m.Writes), entries(m.Entries), size(m.Bytes), took),
 	}
+	if m.ExceededLimit > 0 {
+		a.Label = size(m.Bytes) + " > " + size(m.ExceededLimit)
+	}
 	return a
+}
+
+// isExceptional reports whether a message stands out even if it is not on the path of the request.
+func isExceptional(m recording.Message) bool {
+	return m.ExceededLimit > 0 || m.Type == recording.TypeSnapshot || strings.Contains(m.Type, "Vote")
 }
 
 func messageKind(m recording.Message, largeSize int) chart.Kind {
@@ -98,6 +126,10 @@ func messageKind(m recording.Message, largeSize int) chart.Kind {
 	switch m.Type {
 	case recording.TypeAppend:
 		switch {
+		case m.ExceededLimit > 0 && m.Dropped:
+			return unsentAppend
+		case m.ExceededLimit > 0:
+			return rejectedAppend
 		case m.Chunk > 0:
 			return chart.Kind{Name: "chunk", Style: blue}
 		case m.Bytes >= largeSize:
@@ -106,15 +138,17 @@ func messageKind(m recording.Message, largeSize int) chart.Kind {
 			return chart.Kind{Name: "append", Style: orange}
 		}
 		return idle
-	case "MsgHeartbeat", "MsgHeartbeatResp":
+	case recording.TypeHeartbeat, recording.TypeHeartbeatResponse:
 		return idle
+	case recording.TypeReadIndex, recording.TypeReadIndexResponse:
+		return readKinds[m.Type]
 	case recording.TypeUnknown:
 		return chart.Kind{Name: "no departure recorded", Style: chart.Reply}
-	case "MsgAppResp":
+	case recording.TypeAppendResponse:
 		if m.Rejected {
 			return chart.Kind{Name: "rejection", Style: red}
 		}
-		return chart.Kind{Name: "acknowledgment", Style: chart.Reply}
+		return chart.Kind{Name: acknowledgment.Name, Style: chart.Reply}
 	case recording.TypeResponse:
 		if m.RespondsTo != "" && m.RespondsTo != recording.TypeAppend {
 			return idle
@@ -125,7 +159,7 @@ func messageKind(m recording.Message, largeSize int) chart.Kind {
 	case "MsgPreVote", "MsgPreVoteResp":
 		return chart.Kind{Name: "pre-vote", Style: violet.Dashed()}
 	case "MsgVote", "MsgVoteResp":
-		return chart.Kind{Name: "vote", Style: ink}
+		return chart.Kind{Name: "vote", Style: violet}
 	}
 	return chart.Kind{Name: m.Type, Style: pink}
 }

@@ -13,14 +13,21 @@ import (
 
 // scene is the part of a recording that one panel is about.
 type scene struct {
-	rec           *recording.Recording
+	Variant
+
 	focus         recording.Request
 	start, length time.Duration
 	nodes         []uint64 // those that get a line
 }
 
-func sceneOf(rec *recording.Recording, r recording.Request) scene {
-	return scene{rec: rec, focus: r, start: r.Start, length: latency(r), nodes: rec.Nodes}
+func sceneOf(v Variant, r recording.Request) scene {
+	return scene{Variant: v, focus: r, start: r.Start, length: latency(r), nodes: v.Recording.Nodes}
+}
+
+// titled returns the scene under a title of its own, in place of the name and the result of its variant.
+func (s scene) titled(title string) scene {
+	s.Name, s.Result = title, ""
+	return s
 }
 
 // including returns the scene, extended to cover a range of time.
@@ -33,11 +40,16 @@ func (s scene) including(from, to time.Duration) scene {
 // bounds returns the range to draw, which includes a little of what came before and after.
 func (s scene) bounds() (from, to time.Duration) {
 	length := max(s.length, time.Microsecond) // in virtual time, a request can take no time at all
-	from = max(s.start-length/10, s.rec.Start)
-	return from, from + length*7/5
+	from = max(s.start-length/10, min(s.start, s.Recording.Start))
+	return from, from + length*5/4
 }
 
-func (s scene) when() string { return humanize.Latency(max(0, s.start)) + " into the measurement" }
+func (s scene) when() string {
+	if s.start <= 0 {
+		return "at the start of the measurement"
+	}
+	return humanize.Latency(s.start) + " into the measurement"
+}
 
 func latency(r recording.Request) time.Duration { return r.End - r.Start }
 
@@ -77,20 +89,32 @@ func slowestClass(recs ...*recording.Recording) (class string, ok bool) {
 
 // typical returns a request within 2% of the median latency of a class, which must have been recorded.
 // It keeps away from the ends of the recording, where messages are missing.
-func typical(rec *recording.Recording, class string) scene {
+func typical(v Variant, class string) scene {
+	rec := v.Recording
 	requests := byClass(rec)[class]
 	usual := median(requests)
 	requests = xslices.Filter(requests, func(r recording.Request) bool { return (latency(r) - usual).Abs() <= usual/50 })
-	idealStart := rec.Start + (rec.End-rec.Start)/3
-	return sceneOf(rec, slices.MinFunc(requests, func(a, b recording.Request) int {
-		return cmp.Compare((a.Start - idealStart).Abs(), (b.Start - idealStart).Abs())
-	}))
+	return sceneOf(v, startingClosestTo(rec.Start+(rec.End-rec.Start)/3, requests))
+}
+
+func startingClosestTo(at time.Duration, requests []recording.Request) recording.Request {
+	return slices.MinFunc(requests, func(a, b recording.Request) int {
+		return cmp.Compare((a.Start - at).Abs(), (b.Start - at).Abs())
+	})
 }
 
 // slowest returns the slowest request of a recording, which must have one. The scene includes a fault shortly
-// before it, because the requests in flight at a crash fail at once, and it is the next ones that wait.
-func slowest(rec *recording.Recording) scene {
-	s := sceneOf(rec, slices.MaxFunc(rec.Requests, byLatency))
+// before it, because the requests in flight at a crash fail at once, and it is the next ones that wait. Without a
+// fault, it prefers the requests whose whole path was recorded.
+func slowest(v Variant) scene {
+	rec := v.Recording
+	requests := xslices.Filter(rec.Requests, func(r recording.Request) bool {
+		return rec.Start <= r.Start && r.End <= rec.End
+	})
+	if len(rec.Faults) > 0 || len(requests) == 0 {
+		requests = rec.Requests
+	}
+	s := sceneOf(v, slices.MaxFunc(requests, byLatency))
 	for _, f := range rec.Faults {
 		if lead := s.start - f.At; lead > 0 && lead < s.length {
 			return s.including(f.At, f.At)
@@ -101,7 +125,8 @@ func slowest(rec *recording.Recording) scene {
 
 // election returns the time from a fault until the first new leader, with the slowest request in it. That need
 // not be the slowest of all, nor last until the end: an election can be quick, and requests can fail sooner.
-func election(rec *recording.Recording) (s scene, ok bool) {
+func election(v Variant) (s scene, ok bool) {
+	rec := v.Recording
 	hadRole := map[uint64]bool{} // a node's first role is no change, even if it began to record late
 	i := slices.IndexFunc(rec.Roles, func(r recording.Role) bool {
 		isChange := hadRole[r.Node]
@@ -123,11 +148,12 @@ func election(rec *recording.Recording) (s scene, ok bool) {
 	if len(during) == 0 {
 		return scene{}, false
 	}
-	return sceneOf(rec, slices.MaxFunc(during, byLatency)).including(from, to), true
+	return sceneOf(v, slices.MaxFunc(during, byLatency)).including(from, to), true
 }
 
 // snapshotTransfer returns the first transfer of a snapshot. Its focus is the request that started closest to it.
-func snapshotTransfer(rec *recording.Recording) (s scene, ok bool) {
+func snapshotTransfer(v Variant) (s scene, ok bool) {
+	rec := v.Recording
 	i := slices.IndexFunc(rec.Messages, func(m recording.Message) bool { return m.Type == recording.TypeSnapshot })
 	if i < 0 || len(rec.Requests) == 0 {
 		return scene{}, false
@@ -143,10 +169,23 @@ func snapshotTransfer(rec *recording.Recording) (s scene, ok bool) {
 		}
 		end = max(end, m.Received)
 	}
-	focus := slices.MinFunc(rec.Requests, func(a, b recording.Request) int {
-		return cmp.Compare((a.Start - first.Sent).Abs(), (b.Start - first.Sent).Abs())
-	})
-	s = sceneOf(rec, focus).including(first.Sent, end)
+	s = sceneOf(v, startingClosestTo(first.Sent, rec.Requests)).including(first.Sent, end)
 	s.nodes = []uint64{first.From, first.To}
 	return s, true
+}
+
+// oversizedAppend returns the first append that exceeded the size limit. Its focus is a write whose entry was in
+// that append, or else the request that started closest to it.
+func oversizedAppend(v Variant) (s scene, ok bool) {
+	rec := v.Recording
+	i := slices.IndexFunc(rec.Messages, func(m recording.Message) bool { return m.ExceededLimit > 0 })
+	if i < 0 || len(rec.Requests) == 0 {
+		return scene{}, false
+	}
+	m := rec.Messages[i]
+	requests := xslices.Filter(rec.Requests, func(r recording.Request) bool { return m.Indexes.Contains(r.Index) })
+	if len(requests) == 0 {
+		requests = rec.Requests
+	}
+	return sceneOf(v, startingClosestTo(m.Sent, requests)).including(m.Sent, m.Sent), true
 }

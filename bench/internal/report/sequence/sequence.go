@@ -1,21 +1,22 @@
 // Package sequence turns recordings into sequence diagrams. A recording is far too long to draw, so this
-// package chooses the requests to show, and words what happened around them. Package chart does the drawing.
+// package chooses the requests to show, finds what each of them waited for, and words what happened around
+// them. Package chart does the drawing.
 package sequence
 
 import (
 	"cmp"
 	"slices"
-	"time"
 
 	"raftlab/bench/internal/recording"
 	"raftlab/bench/internal/report/doc/chart"
+	"raftlab/bench/internal/xslices"
 )
 
 const (
 	// outlierFactor is the multiple of a typical latency from which the slowest request is shown.
 	outlierFactor = 2
-	// maxZoomOut is the largest ratio of two latencies at which a shared time scale fits the slower request.
-	// Beyond it, the messages of the faster one would blur, so the slower one runs out of its panel instead.
+	// maxZoomOut is the largest ratio of two typical latencies that share a time scale. Beyond it, the path of
+	// the faster request would blur.
 	maxZoomOut = 4
 )
 
@@ -24,99 +25,136 @@ const (
 	electionTitle = "The slowest request during the election"
 )
 
-const caption = "An arrow runs from when a node passed a message to gRPC until the other node received it. " +
-	"The shade marks the time of the labeled request. Hover over a mark for details."
-
-// Variant is one side of a comparison.
+// Variant is a recording, and what a diagram needs to know about its variant.
 type Variant struct {
-	Name, Result string // head its panel
+	Name, Result string            // head its panel; without a Result, the panel states its time
+	Settings     map[string]string // the effective values, by name
 	Recording    *recording.Recording
 }
 
-// Single draws a typical request of the slowest class, beside the election that followed a fault, or else the
-// slowest request if that took much longer. It returns nil if no request was recorded.
-func Single(rec *recording.Recording) *chart.Sequence {
-	class, ok := slowestClass(rec)
+// Diagrams draws the requests of one variant, or those of two side by side. Further diagrams show what need not
+// delay a request, or happens only once: the transfer of a snapshot, and an append that exceeded the size limit.
+// It returns nil if there is nothing to draw.
+func Diagrams(variants ...Variant) []*chart.Sequence {
+	var requests *chart.Sequence
+	switch len(variants) {
+	case 1:
+		requests = single(variants[0])
+	case 2:
+		requests = pair(variants[0], variants[1])
+	}
+	diagrams := []*chart.Sequence{requests, snapshots(variants...)}
+	if requests == nil || !slices.ContainsFunc(requests.Panels, showsOversizedAppend) {
+		diagrams = append(diagrams, incidents("An append that exceeded the size limit", oversizedAppend, variants))
+	}
+	return xslices.Without(diagrams, nil)
+}
+
+func showsOversizedAppend(p chart.Panel) bool {
+	return slices.ContainsFunc(p.Arrows, func(a chart.Arrow) bool {
+		return a.Kind.Name == rejectedAppend.Name || a.Kind.Name == unsentAppend.Name
+	})
+}
+
+// single draws a typical request of the slowest class, and the election that followed a fault, or else the
+// slowest request if that took much longer. The earlier one comes first. It returns nil if no request was recorded.
+func single(v Variant) *chart.Sequence {
+	class, ok := slowestClass(v.Recording)
 	if !ok {
 		return nil
 	}
-	usual, worst := typical(rec, class), slowest(rec)
-	d := &chart.Sequence{Title: "The messages behind a request", Caption: caption}
-	d.Panels = append(d.Panels, usual.panel("A typical "+className(class), usual.when()))
-	if s, ok := election(rec); ok {
-		d.Panels = append(d.Panels, s.panel(electionTitle, s.when()))
-	} else if isOutlier(worst, usual) {
-		d.Panels = append(d.Panels, worst.panel(slowestTitle, worst.when()))
+	usual := typical(v, class)
+	scenes := []scene{usual.titled("A typical " + className(class))}
+	if s, ok := election(v); ok {
+		scenes = append(scenes, s.titled(electionTitle))
+	} else if worst := slowest(v); isOutlier(worst, usual) {
+		scenes = append(scenes, worst.titled(slowestTitle))
 	}
-	if len(d.Panels) > 1 {
-		d.Takeaway = "Each panel has its own time scale."
-	}
-	return d
+	slices.SortStableFunc(scenes, func(a, b scene) int { return cmp.Compare(a.start, b.start) })
+	return onOwnScales("The path of a request", scenes)
 }
 
-// Pair draws a typical request of each variant on the same time scale. After a fault, it draws the elections
-// instead if both variants had one, or else the slowest requests if one was held up.
+// pair draws a typical request of each variant. After a fault, it draws the elections instead if both variants
+// had one, or else the slowest requests if one was held up.
 // It returns nil if the recordings have no class of requests in common.
-func Pair(a, b Variant) *chart.Sequence {
+func pair(a, b Variant) *chart.Sequence {
 	class, ok := slowestClass(a.Recording, b.Recording)
 	if !ok {
 		return nil
 	}
-	electionA, okA := election(a.Recording)
-	electionB, okB := election(b.Recording)
+	electionA, okA := election(a)
+	electionB, okB := election(b)
 	if okA && okB {
-		scenes := []scene{electionA, electionB}
-		return sideBySide(electionTitle, []Variant{a, b}, scenes, longest(scenes))
+		return onOneScale(electionTitle, []scene{electionA, electionB})
 	}
-	scenes := []scene{typical(a.Recording, class), typical(b.Recording, class)}
-	if slices.ContainsFunc(scenes, func(s scene) bool { return len(s.rec.Faults) > 0 && isOutlier(slowest(s.rec), s) }) {
-		scenes = []scene{slowest(a.Recording), slowest(b.Recording)}
-		return sideBySide(slowestTitle, []Variant{a, b}, scenes, longest(scenes))
+	usualA, usualB := typical(a, class), typical(b, class)
+	if wasHeldUp(a, usualA) || wasHeldUp(b, usualB) {
+		return onOneScale(slowestTitle, []scene{slowest(a), slowest(b)})
 	}
-	length := longest(scenes)
-	if faster := min(scenes[0].length, scenes[1].length); faster > 0 && length > maxZoomOut*faster {
-		length = faster * 3 / 2
+	title, scenes := "A typical "+className(class), []scene{usualA, usualB}
+	if max(usualA.length, usualB.length) > maxZoomOut*min(usualA.length, usualB.length) {
+		return onOwnScales(title, scenes)
 	}
-	return sideBySide("A typical "+className(class), []Variant{a, b}, scenes, length)
+	return onOneScale(title, scenes)
 }
 
-// Snapshots draws the first transfer of a snapshot of each variant that has one, or returns nil if none does.
-// A transfer need not delay any request, so the other diagrams can miss it.
-func Snapshots(variants ...Variant) *chart.Sequence {
-	var shown []Variant
+// snapshots draws the first transfer of a snapshot of each variant that has one, or returns nil if none does.
+func snapshots(variants ...Variant) *chart.Sequence {
+	d := incidents("The transfer of a snapshot", snapshotTransfer, variants)
+	if d != nil {
+		d.Takeaway = "Only the nodes that send and receive the snapshot are shown."
+	}
+	return d
+}
+
+// incidents draws the scene of each variant that has one, or returns nil if none does.
+func incidents(title string, find func(Variant) (scene, bool), variants []Variant) *chart.Sequence {
 	var scenes []scene
 	for _, v := range variants {
-		if s, ok := snapshotTransfer(v.Recording); ok {
-			shown, scenes = append(shown, v), append(scenes, s)
+		if s, ok := find(v); ok {
+			scenes = append(scenes, s)
 		}
 	}
 	if len(scenes) == 0 {
 		return nil
 	}
-	d := sideBySide("The transfer of a snapshot", shown, scenes, longest(scenes))
-	d.Takeaway = "Only the nodes that send and receive the snapshot are shown."
-	return d
+	return onOneScale(title, scenes)
 }
 
 func isOutlier(s, usual scene) bool { return latency(s.focus) > outlierFactor*latency(usual.focus) }
 
-func longest(scenes []scene) time.Duration {
-	var length time.Duration
-	for _, s := range scenes {
-		length = max(length, s.length)
-	}
-	return length
+func wasHeldUp(v Variant, usual scene) bool {
+	return len(v.Recording.Faults) > 0 && isOutlier(slowest(v), usual)
 }
 
-// sideBySide draws the same length of one scene for each variant.
-func sideBySide(title string, variants []Variant, scenes []scene, length time.Duration) *chart.Sequence {
-	d := &chart.Sequence{Title: title, Caption: caption}
-	if len(scenes) > 1 {
-		d.Title += ", on the same time scale"
+// onOneScale draws the same length of time of each scene.
+func onOneScale(title string, scenes []scene) *chart.Sequence {
+	longest := slices.MaxFunc(scenes, func(a, b scene) int { return cmp.Compare(a.length, b.length) })
+	for i := range scenes {
+		scenes[i].length = longest.length
 	}
-	for i, s := range scenes {
-		s.length = length
-		d.Panels = append(d.Panels, s.panel(cmp.Or(variants[i].Name, s.when()), variants[i].Result))
+	if len(scenes) > 1 {
+		title += ", on the same time scale"
+	}
+	return draw(title, scenes)
+}
+
+func onOwnScales(title string, scenes []scene) *chart.Sequence {
+	d := draw(title, scenes)
+	if len(scenes) > 1 {
+		d.Takeaway = "Each panel has its own time scale."
+	}
+	return d
+}
+
+// draw gives all panels the same order of nodes. The first leader is in the middle, so that its messages cross the
+// fewest lines.
+func draw(title string, scenes []scene) *chart.Sequence {
+	d := &chart.Sequence{Title: title}
+	for _, s := range scenes {
+		path := s.path()
+		d.Panels = append(d.Panels, s.panel(&path, firstLeader(scenes[0].Recording)))
+		d.Caption = cmp.Or(d.Caption, path.caveat)
 	}
 	return d
 }

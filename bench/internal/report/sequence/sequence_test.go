@@ -57,7 +57,7 @@ func TestSingle(t *testing.T) {
 		"outlier":       {puts(10, 90, 10), []string{"put: 10 ms", "put: 90 ms"}},
 		"fast failures": {rejected, []string{"put: 10 ms"}},
 	} {
-		assert.Equal(t, tt.want, highlighted(Single(tt.rec)), name)
+		assert.Equal(t, tt.want, highlighted(single(Variant{Recording: tt.rec})), name)
 	}
 }
 
@@ -68,18 +68,30 @@ func TestPair(t *testing.T) {
 	}{
 		"typical":      {puts(10, 10, 90), puts(30), []string{"put: 10 ms", "put: 30 ms"}},
 		"common class": {add(puts(10), "scan", 50), puts(30), []string{"put: 10 ms", "put: 30 ms"}},
-		"far apart":    {puts(10), puts(900), []string{"put: 10 ms", "put: 900 ms, continues →"}},
 		"fault":        {withKill(puts(10, 10, 15)), withKill(puts(10, 10, 900)), []string{"put: 15 ms", "put: 900 ms"}},
 	} {
-		d := Pair(Variant{Recording: tt.a}, Variant{Recording: tt.b})
+		d := pair(Variant{Recording: tt.a}, Variant{Recording: tt.b})
 		require.Equal(t, tt.want, highlighted(d), name)
 		assert.Equal(t, d.Panels[0].To-d.Panels[0].From, d.Panels[1].To-d.Panels[1].From, name)
 	}
-	assert.Nil(t, Pair(Variant{Recording: puts(10)}, Variant{Recording: puts()}))
+	assert.Nil(t, pair(Variant{Recording: puts(10)}, Variant{Recording: puts()}))
+}
+
+func TestRequestsThatAreFarApartHaveTheirOwnScales(t *testing.T) {
+	d := pair(Variant{Recording: puts(10)}, Variant{Recording: puts(900)})
+	assert.Contains(t, d.Takeaway, "own time scale")
+	assert.Less(t, d.Panels[0].To, 20*ms)
+	assert.Greater(t, d.Panels[1].To, 900*ms)
+}
+
+func TestSlowestRequestIsOneThatWasRecordedInFull(t *testing.T) {
+	rec := puts(90, 10, 10, 10, 50)
+	rec.Start = ms
+	assert.Equal(t, []string{"put: 10 ms", "put: 50 ms"}, highlighted(single(Variant{Recording: rec})))
 }
 
 func TestSlowestRequestShowsTheKillBeforeIt(t *testing.T) {
-	p := Single(withKill(puts(20, 20, 90))).Panels[1]
+	p := single(Variant{Recording: withKill(puts(20, 20, 90))}).Panels[1]
 	want := chart.Lifeline{Name: "node 1", State: "leader", Changes: []chart.Moment{{At: 25 * ms, Label: "down"}}}
 	assert.Equal(t, want, p.Lifelines[1])
 }
@@ -88,26 +100,63 @@ func TestSlowestRequestShowsTheKillBeforeIt(t *testing.T) {
 func TestElectionIsShownWhicheverRequestIsSlowest(t *testing.T) {
 	rec := withKill(puts(10, 10, 12, 10, 10, 10, 10, 10, 10, 90))
 	rec.Roles[0].At = 26 * ms
-	assert.Equal(t, slowestTitle, Single(rec).Panels[1].Title, "a leader that began to record late was not elected")
+	v := Variant{Recording: rec}
+	assert.Equal(t, slowestTitle, single(v).Panels[0].Title, "a leader that began to record late was not elected")
 
 	rec.Roles = []recording.Role{{Node: 2, Name: "follower"}, {Node: 2, At: 60 * ms, Name: "leader", Term: 2}}
-	for _, d := range []*chart.Sequence{Single(rec), Pair(Variant{Recording: rec}, Variant{Recording: rec})} {
-		p := d.Panels[1]
+	for _, d := range []*chart.Sequence{single(v), pair(v, v)} {
+		p := d.Panels[0]
 		assert.Equal(t, "put: 12 ms", p.Focus.Label)
 		assert.Less(t, p.From, 25*ms)
 		assert.Greater(t, p.To, 60*ms)
 	}
 }
 
+func TestPanelsOfAKilledLeaderAreInOrderAndAlike(t *testing.T) {
+	rec := withKill(puts(10, 10, 40, 10, 10, 10, 10, 10, 10, 10, 10, 10, 10, 10, 10, 10, 10, 10))
+	rec.Roles = append(rec.Roles,
+		recording.Role{Node: 3, Name: "follower"}, recording.Role{Node: 3, At: 50 * ms, Name: "leader", Term: 2})
+	panels := single(Variant{Recording: rec}).Panels
+	require.Len(t, panels, 2)
+	assert.Equal(t, electionTitle, panels[0].Title)
+	assert.Less(t, panels[0].From, panels[1].From)
+	assert.Equal(t, "leader", panels[1].Lifelines[2].State)
+	for _, p := range panels {
+		for i, name := range []string{"node 2", "node 1", "node 3"} {
+			assert.Equal(t, name, p.Lifelines[i].Name, p.Title)
+		}
+	}
+}
+
+func TestOversizedAppendIsDrawnOnce(t *testing.T) {
+	rec := puts(10, 10, 10, 10, 10, 10)
+	assert.Len(t, Diagrams(Variant{Recording: rec}), 1)
+
+	rec.Messages = []recording.Message{{
+		From: 1, To: 2, Sent: 55 * ms, Received: 55 * ms, Seen: recording.OnlySent, Type: recording.TypeAppend,
+		Bytes: 8 << 20, ExceededLimit: 4 << 20,
+	}}
+	diagrams := Diagrams(Variant{Recording: rec})
+	require.Len(t, diagrams, 2)
+	arrow := diagrams[1].Panels[0].Arrows[0]
+	assert.Equal(t, chart.Kind{Name: "append rejected by gRPC", Style: red, Marked: true}, arrow.Kind)
+	assert.Equal(t, "8 MiB > 4 MiB", arrow.Label)
+
+	rec.Messages[0].Sent, rec.Messages[0].Received = 25*ms, 25*ms
+	assert.Len(t, Diagrams(Variant{Recording: rec}), 1, "the typical put shows it")
+}
+
 func TestSnapshotsCoverTheFirstTransfer(t *testing.T) {
 	rec := puts(10, 10)
-	assert.Nil(t, Snapshots(Variant{Recording: rec}))
+	assert.Nil(t, snapshots(Variant{Recording: rec}))
 	for i, sent := range []time.Duration{10 * ms, 100 * ms, 200 * ms, 900 * ms} {
 		rec.Messages = append(rec.Messages, recording.Message{
 			From: 1, To: 3, Type: recording.TypeSnapshot, Chunk: i % 3, Sent: sent, Received: sent + ms,
 		})
 	}
-	p := Snapshots(Variant{Recording: rec}).Panels[0]
+	rec.Requests[1].Class = "get"
+	p := snapshots(Variant{Recording: rec}).Panels[0]
+	assert.Empty(t, p.Steps)
 	assert.Len(t, p.Arrows, 3)
 	assert.Len(t, p.Lifelines, 2, "the messages of other nodes would hide the chunks")
 }
@@ -134,11 +183,11 @@ func TestBusyDiagramTakesAbout100kB(t *testing.T) {
 			},
 			recording.Message{From: node, To: 1, Sent: start, Received: end, Type: "MsgAppResp", Bytes: 20})
 	}
-	assert.Less(t, len(Pair(Variant{Recording: rec}, Variant{Recording: rec}).HTML()), 115_000)
+	assert.Less(t, len(pair(Variant{Recording: rec}, Variant{Recording: rec}).HTML()), 115_000)
 }
 
 func TestPartialPartitionNamesBothNodes(t *testing.T) {
 	rec := puts(10)
 	rec.Faults = []recording.Fault{{Node: 1, Peer: 3, At: ms, Action: "partition"}}
-	assert.Equal(t, "partition node 1 from node 3", Single(rec).Panels[0].Events[0].Label)
+	assert.Equal(t, "partition node 1 from node 3", single(Variant{Recording: rec}).Panels[0].Events[0].Label)
 }

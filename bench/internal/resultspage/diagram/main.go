@@ -3,9 +3,11 @@
 package main
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"os"
+	"slices"
 
 	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/report/phrase"
@@ -39,7 +41,9 @@ func write(img *chart.Image, run, out string) error {
 	}
 	img.Sequence = diagrams[0]
 	if panels := img.Sequence.Panels; len(r.Run.MeasuredVariants()) == 1 {
-		img.Sequence.Panels = panels[len(panels)-1:] // the slowest request, if it stands out, gets the whole width
+		// The election or the slowest request, if there is one, gets the whole width.
+		longest := slices.MaxFunc(panels, func(a, b chart.Panel) int { return cmp.Compare(a.To-a.From, b.To-b.From) })
+		img.Sequence.Panels = []chart.Panel{longest}
 	}
 	method := results.SimulationOf(r.Run).Note()
 	img.Footer = phrase.Join(" · ", "Arrows are the gRPC messages of a recorded run", method)

@@ -10,7 +10,8 @@ import (
 // and share a legend of the kinds of marks that they show.
 //
 // A panel may have any number of marks. Drawing leaves out those outside its range, thins out the rest
-// until they are readable and take about 50 kB, and says so below the panel.
+// until they are readable and take about 50 kB, and says so below the panel. If a panel has steps, or marks
+// whose kind is Marked, all its other marks are faded.
 type Sequence struct {
 	Title    string
 	Takeaway string
@@ -28,6 +29,14 @@ type Panel struct {
 	Lifelines []Lifeline // from top to bottom
 	Arrows    []Arrow
 	Events    []Moment // cross all lifelines, in ascending order
+	Steps     []Step   // of the highlighted request, in rows below the axis
+}
+
+// Step is a part of the time of a request.
+type Step struct {
+	Label    string
+	Duration time.Duration
+	Spans    []Interval // at least one, all of one kind
 }
 
 // Shows reports whether any of the time from start to end is in range.
@@ -37,6 +46,8 @@ func (p *Panel) Shows(start, end time.Duration) bool { return end >= p.From && s
 type Kind struct {
 	Name  string
 	Style Style
+	// Marked says that the mark stands out, as those on the path of the highlighted request do.
+	Marked bool
 }
 
 // The styles of arrows that stay in the background.
@@ -45,9 +56,19 @@ const (
 	Background Style = "rest background"
 )
 
-func (k Kind) isMinor() bool { return k.Style == Reply || k.Style == Background }
+// weight says how much the marks of a kind matter. Heavier ones are merged later, and drawn on top.
+func (k Kind) weight() int {
+	switch {
+	case k.Marked:
+		return 9
+	case k.Style == Reply, k.Style == Background:
+		return 1
+	}
+	return 3
+}
 
-// Interval is something that takes time. A bar on a lifeline shows its Label if that fits.
+// Interval is something that takes time. A bar on a lifeline shows its Label if that fits, and an arrow with
+// NoEnd shows it if it is the first that has one.
 type Interval struct {
 	Kind           Kind
 	Start, End     time.Duration
@@ -68,6 +89,7 @@ type Lifeline struct {
 	State   string   // at the start of the panel
 	Changes []Moment // of the state, in ascending order
 	Bars    []Interval
+	Waits   []Interval // of the highlighted request, drawn along the line
 }
 
 // Moment is a labeled point in time.
@@ -97,6 +119,8 @@ type sequenceKey struct {
 	Text   string
 	Sample path
 	X, Y   float64 // its place in an Image
+
+	isMarked bool
 }
 
 const keyWidth = 22.0
@@ -115,11 +139,19 @@ func (s *Sequence) draw(panelWidth float64) *drawnSequence {
 	for _, layer := range []layer{requestLayer, arrowLayer, barLayer} {
 		for _, p := range d.Drawn {
 			for _, key := range p.keys[layer] {
-				if !slices.Contains(d.Keys, key) {
-					d.Keys = append(d.Keys, key)
-				}
+				d.addKey(key)
 			}
 		}
 	}
 	return d
+}
+
+// addKey adds an entry to the legend. Of those with the same text, it keeps the first that is marked.
+func (d *drawnSequence) addKey(key sequenceKey) {
+	i := slices.IndexFunc(d.Keys, func(k sequenceKey) bool { return k.Text == key.Text })
+	if i < 0 {
+		d.Keys = append(d.Keys, key)
+	} else if key.isMarked && !d.Keys[i].isMarked {
+		d.Keys[i] = key
+	}
 }

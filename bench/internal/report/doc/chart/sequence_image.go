@@ -17,9 +17,9 @@ func (s *sheet) addSequence(sequence *Sequence) float64 {
 		s.addText("heading", p.X, p.Y-sequenceRowHeight-2, p.Title)
 		s.addText("", p.X, p.Y-4, p.Subtitle)
 		y := p.Y + p.Height
-		for _, note := range p.Notes {
+		if note := p.Note(); note != "" {
 			y += lineHeight
-			s.addText("footer", p.X+panelLeft, y-4, note)
+			s.addText("footer", p.X, y, note)
 		}
 		bottom = max(bottom, y)
 	}

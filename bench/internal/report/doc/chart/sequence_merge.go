@@ -10,10 +10,13 @@ import (
 
 // The limits of a panel, which keep it readable and small.
 const (
-	maxRequestRows = 20
+	maxRequestRows = 12
 	maxRequestBars = 80
 	maxNodeBars    = 110
 	maxArrows      = 180
+	maxStepSpans   = 180
+	// maxPackedRequests bounds the time of packRows, which is quadratic.
+	maxPackedRequests = 10_000
 )
 
 // stroke is a bar or an arrow with its ends in pixels. It stands for count intervals, and embeds the first.
@@ -41,15 +44,15 @@ func (s *stroke) tooltip() string {
 
 // thinOut merges neighboring strokes until at most limit remain, or none are within maxDistance pixels of
 // each other. It takes from the most numerous kind, so that a few votes survive among many appends.
-// The result is ordered by kind.
+// The result is ordered by kind, with the heaviest last.
 func thinOut(strokes []stroke, limit int, maxDistance float64) []stroke {
 	type group struct {
 		all, merged []stroke
 		distance    float64
 	}
 	slices.SortStableFunc(strokes, func(a, b stroke) int {
-		return cmp.Or(cmp.Compare(a.Kind.Style, b.Kind.Style), cmp.Compare(a.Kind.Name, b.Kind.Name),
-			cmp.Compare(a.left, b.left))
+		return cmp.Or(cmp.Compare(a.Kind.weight(), b.Kind.weight()), cmp.Compare(a.Kind.Style, b.Kind.Style),
+			cmp.Compare(a.Kind.Name, b.Kind.Name), cmp.Compare(a.left, b.left))
 	})
 	var groups []*group
 	for i, s := range strokes {
@@ -60,12 +63,7 @@ func thinOut(strokes []stroke, limit int, maxDistance float64) []stroke {
 		g.all = append(g.all, s)
 		g.merged = g.all
 	}
-	crowding := func(g *group) int {
-		if g.all[0].Kind.isMinor() {
-			return 3 * len(g.merged) // these say less, so they give way sooner
-		}
-		return len(g.merged)
-	}
+	crowding := func(g *group) float64 { return float64(len(g.merged)) / float64(g.all[0].Kind.weight()) }
 	open := slices.Clone(groups)
 	for total := len(strokes); total > limit && len(open) > 0; {
 		g := slices.MaxFunc(open, func(a, b *group) int { return cmp.Compare(crowding(a), crowding(b)) })
@@ -106,7 +104,11 @@ func mergeWithin(strokes []stroke, distance float64) []stroke {
 func packRows(requests []*Interval, focus *Interval) [][]*Interval {
 	slices.SortStableFunc(requests, func(a, b *Interval) int { return cmp.Compare(a.Start, b.Start) })
 	rows := [][]*Interval{nil}
-	for _, r := range requests {
+	stride := len(requests)/maxPackedRequests + 1
+	for n, r := range requests {
+		if n%stride != 0 && r != focus {
+			continue
+		}
 		i := 0
 		if overlapsFocus := r.Start < focus.End && r.End > focus.Start; overlapsFocus {
 			i = 1

@@ -14,13 +14,15 @@ import (
 const (
 	panelLeft       = 64.0 // after the names of the lifelines
 	requestsTop     = 24.0 // below the label of the highlighted request
-	requestsHeight  = 90.0 // at most
-	maxRequestPitch = 10.0
+	requestsHeight  = 48.0 // at most
+	maxRequestPitch = 8.0
 	lifelineMargin  = 28.0 // above the first lifeline and below the last
 	lifelinesHeight = 136.0
 	minLifelineGap  = 46.0
 	nodeBarHeight   = 12.0
 	barCharWidth    = 5.6
+	axisHeight      = 26.0
+	stepHeight      = 23.0
 )
 
 // layer is a group of marks that share a limit, and are neighbors in the legend.
@@ -39,11 +41,13 @@ type drawnPanel struct {
 	canvas
 	X, Y          float64 // its place in an Image
 	Width, Height float64
-	Notes         []string // say what was merged or omitted
+	Faded         []path // fade as one group, so that those that coincide don't add up
 
-	rows     [][]*Interval // of requests
-	top, gap float64       // of the lifelines
-	keys     [numLayers][]sequenceKey
+	rows         [][]*Interval // of requests
+	top, gap     float64       // of the lifelines
+	keys         [numLayers][]sequenceKey
+	fades        bool // whatever is not marked
+	isThinnedOut bool
 }
 
 func newDrawnPanel(panel *Panel, width float64) *drawnPanel {
@@ -55,10 +59,38 @@ func newDrawnPanel(panel *Panel, width float64) *drawnPanel {
 		}
 	}
 	p.rows = packRows(requests, &p.Focus)
-	if shown := len(slices.Concat(p.rows...)); shown < len(requests) {
-		p.addNote("Only %s of %s requests are shown.", shown, len(requests))
-	}
+	p.isThinnedOut = len(slices.Concat(p.rows...)) < len(requests)
+	p.fades = len(p.Steps) > 0 || slices.ContainsFunc(p.Arrows, func(a Arrow) bool { return a.Kind.Marked })
 	return p
+}
+
+// Note returns the sentence below the panel, if it has one.
+func (p *drawnPanel) Note() string {
+	if p.isThinnedOut {
+		return "Dense marks are thinned out."
+	}
+	return ""
+}
+
+// addMark paints a bar or an arrow of a kind. Requests of another kind than the highlighted one don't fade, because
+// how they fare beside it is often the point.
+func (p *drawnPanel) addMark(l layer, k Kind, mark path) {
+	mark.Class += string(k.Style)
+	switch {
+	case k.Marked:
+		mark.Class += " marked"
+	case p.fades && (l != requestLayer || k == p.Focus.Kind):
+		p.Faded = append(p.Faded, mark)
+		return
+	}
+	p.Paths = append(p.Paths, mark)
+}
+
+// thinOut is the function of that name, and notes whether it has merged any strokes.
+func (p *drawnPanel) thinOut(strokes []stroke, limit int) []stroke {
+	merged := thinOut(strokes, limit, p.Width)
+	p.isThinnedOut = p.isThinnedOut || len(merged) < len(strokes)
+	return merged
 }
 
 // snap rounds a coordinate to one decimal, because a panel has thousands of them.
@@ -77,16 +109,13 @@ func (p *drawnPanel) newStroke(i *Interval, t track) stroke {
 	return stroke{Interval: i, track: t, left: left, right: right, lastRight: right, totalWidth: right - left, count: 1}
 }
 
-func (p *drawnPanel) addNote(format string, a, b int) {
-	p.Notes = append(p.Notes, fmt.Sprintf(format, humanize.Integer(uint64(a)), humanize.Integer(uint64(b))))
-}
-
 func (p *drawnPanel) addPath(class, outline, tooltip string) {
 	p.Paths = append(p.Paths, path{Class: class, D: outline, Title: tooltip})
 }
 
-func (p *drawnPanel) addKey(l layer, text, class, sample string) {
-	p.keys[l] = append(p.keys[l], sequenceKey{Text: text, Sample: path{Class: class, D: sample}})
+func (p *drawnPanel) addKey(l layer, k Kind, class, sample string) {
+	key := sequenceKey{Text: k.Name, Sample: path{Class: class + string(k.Style), D: sample}, isMarked: k.Marked}
+	p.keys[l] = append(p.keys[l], key)
 }
 
 // draw paints the panel, with room for numRows rows of requests.
@@ -95,18 +124,17 @@ func (p *drawnPanel) draw(numRows int) {
 	p.top = math.Round(requestsTop + pitch*float64(numRows) + lifelineMargin)
 	p.gap = math.Round(max(minLifelineGap, lifelinesHeight/float64(max(1, len(p.Lifelines)-1))))
 	bottom := p.y(len(p.Lifelines)-1) + lifelineMargin
-	p.Height = bottom + 22
+	p.Height = bottom + axisHeight + stepHeight*float64(len(p.Steps))
 
 	p.addFocus(pitch, bottom)
 	p.addTimeAxis(bottom)
-	requests, mergedRequests := p.addRequests(pitch)
+	p.addRequests(pitch)
 	p.addLifelines()
-	bars, mergedBars := p.addNodeBars()
-	if merged := mergedRequests + mergedBars; merged > 0 {
-		p.addNote("%s of %s bars are merged into even stripes.", merged, requests+bars)
-	}
+	p.addNodeBars()
+	p.addWaits()
 	p.addArrows()
 	p.addMoments(bottom)
+	p.addSteps(bottom + axisHeight)
 }
 
 // rectangle returns the outline of a rectangle.
@@ -130,7 +158,7 @@ func (p *drawnPanel) addFocus(pitch, bottom float64) {
 	p.addPath("shade", rectangle(left, requestsTop, width, bottom-requestsTop), "")
 	p.addPath("solid "+style, rectangle(left, requestsTop-4, max(1, width-1.5), 4+0.7*pitch), p.Focus.Tooltip)
 	p.addLabel("focus", left+width/2, requestsTop-9, p.Focus.Label)
-	p.addKey(requestLayer, p.Focus.Kind.Name, "span request "+style, barSample)
+	p.addKey(requestLayer, p.Focus.Kind, "span request ", barSample)
 }
 
 func (p *drawnPanel) addTimeAxis(y float64) {
@@ -155,8 +183,7 @@ func (p *drawnPanel) addTimeAxis(y float64) {
 	p.addPath("axis", outline.String(), "")
 }
 
-// addRequests returns the same as addBars.
-func (p *drawnPanel) addRequests(pitch float64) (total, merged int) {
+func (p *drawnPanel) addRequests(pitch float64) {
 	p.addText("node", 0, requestsTop+7, "clients")
 	var strokes []stroke
 	for i, row := range p.rows {
@@ -167,7 +194,7 @@ func (p *drawnPanel) addRequests(pitch float64) (total, merged int) {
 		}
 	}
 	y := func(row int) float64 { return requestsTop + (float64(row)+0.35)*pitch }
-	return p.addBars(requestLayer, "span request ", thinOut(strokes, maxRequestBars, p.Width), y, 0.7*pitch)
+	p.addBars(requestLayer, "span request ", p.thinOut(strokes, maxRequestBars), y, 0.7*pitch)
 }
 
 func (p *drawnPanel) addLifelines() {
@@ -178,8 +205,7 @@ func (p *drawnPanel) addLifelines() {
 	}
 }
 
-// addNodeBars returns the same as addBars.
-func (p *drawnPanel) addNodeBars() (total, merged int) {
+func (p *drawnPanel) addNodeBars() {
 	var strokes []stroke
 	for i, line := range p.Lifelines {
 		for j := range line.Bars {
@@ -188,41 +214,79 @@ func (p *drawnPanel) addNodeBars() (total, merged int) {
 			}
 		}
 	}
-	strokes = thinOut(strokes, maxNodeBars, p.Width)
+	strokes = p.thinOut(strokes, maxNodeBars)
 	for _, s := range strokes {
-		if fits := barCharWidth*float64(len(s.Label)+1) < s.right-s.left; fits && s.count == 1 && s.Label != "" {
+		fits := barCharWidth*float64(len(s.Label)+1) < s.right-s.left
+		if fits && s.count == 1 && s.Label != "" && (s.Kind.Marked || !p.fades) {
 			p.addText("inside middle", (s.left+s.right)/2, p.y(s.from)+3.5, s.Label)
 		}
 	}
-	return p.addBars(barLayer, "span ", strokes, p.y, nodeBarHeight)
+	p.addBars(barLayer, "span ", strokes, p.y, nodeBarHeight)
+}
+
+func (p *drawnPanel) addWaits() {
+	for i, line := range p.Lifelines {
+		for _, w := range line.Waits {
+			p.addPath("wait "+string(w.Kind.Style), p.horizontal(w, p.y(i)), "")
+		}
+	}
+}
+
+// horizontal returns a line that lasts as long as an interval, and is long enough to be seen.
+func (p *drawnPanel) horizontal(i Interval, y float64) string {
+	return fmt.Sprintf("M%v %vh%v", p.x(i.Start), y, snap(max(1, p.x(i.End)-p.x(i.Start))))
+}
+
+// addSteps draws a row for each step, with its duration at the left, and its label above its spans.
+func (p *drawnPanel) addSteps(top float64) {
+	var longest time.Duration
+	for _, step := range p.Steps {
+		longest = max(longest, step.Duration)
+	}
+	for i, step := range p.Steps {
+		y, class := top+stepHeight*float64(i+1)-3, ""
+		if step.Duration > longest*9/10 { // steps that take about as long look alike
+			class = "longest"
+		}
+		var outline strings.Builder
+		for _, span := range step.Spans[:min(len(step.Spans), maxStepSpans)] {
+			outline.WriteString(p.horizontal(span, y))
+		}
+		p.isThinnedOut = p.isThinnedOut || len(step.Spans) > maxStepSpans
+		first := step.Spans[0]
+		p.addPath("step "+string(first.Kind.Style), outline.String(), "")
+		p.addText(class, 0, y-6, humanize.Latency(step.Duration))
+		if left := p.x(first.Start); left+labelWidth(step.Label) <= p.Width {
+			p.addText(class, left, y-6, step.Label)
+		} else {
+			right := max(p.x(step.Spans[len(step.Spans)-1].End), panelLeft+labelWidth(step.Label))
+			p.addText(class+" end", right, y-6, step.Label)
+		}
+	}
 }
 
 // barSample is a bar in the legend.
 var barSample = fmt.Sprint("M0 0H", keyWidth)
 
-// addBars draws bars as thick lines. It returns the number of intervals, and of those that were merged.
-// A merged bar has a stripe for each interval if there is room, so that it does not pass for a long one.
-func (p *drawnPanel) addBars(
-	l layer, class string, strokes []stroke, y func(int) float64, height float64,
-) (total, merged int) {
+// addBars draws bars as thick lines. A merged bar has a stripe for each interval if there is room, so that it
+// does not pass for a long one.
+func (p *drawnPanel) addBars(l layer, class string, strokes []stroke, y func(int) float64, height float64) {
 	const minGap, maxGap, minWidth = 1.0, 2.5, 1.0
 	for _, s := range strokes {
 		width, meanWidth := s.lastRight-s.left, s.totalWidth/float64(s.count)
 		gap := min(maxGap, max(minGap, meanWidth/12)) // sets off consecutive bars
 		bar := path{
-			Class: class + string(s.Kind.Style), Title: s.tooltip(), Width: snap(height),
+			Class: class, Title: s.tooltip(), Width: snap(height),
 			D: fmt.Sprintf("M%v %vh%v", s.left, snap(y(s.from)), snap(max(minWidth, width-gap))),
 		}
-		if total += s.count; s.count > 1 {
-			merged += s.count
+		if s.count > 1 {
 			stripe := max(minWidth, meanWidth-gap)
 			space := gap + max(0, width-s.totalWidth)/float64(s.count-1)
 			bar.Dashes = fmt.Sprint(snap(stripe), snap(space))
 		}
-		p.Paths = append(p.Paths, bar)
-		p.addKey(l, s.Kind.Name, bar.Class, barSample)
+		p.addMark(l, s.Kind, bar)
+		p.addKey(l, s.Kind, class, barSample)
 	}
-	return total, merged
 }
 
 func (p *drawnPanel) addArrows() {
@@ -233,25 +297,31 @@ func (p *drawnPanel) addArrows() {
 			strokes = append(strokes, p.newStroke(&a.Interval, t))
 		}
 	}
-	merged := thinOut(strokes, maxArrows, p.Width)
-	if len(merged) < len(strokes) {
-		p.addNote("%s messages are merged into %s arrows.", len(strokes), len(merged))
-	}
-	for _, s := range merged {
-		p.addKey(arrowLayer, s.Kind.Name, "arrow "+string(s.Kind.Style), barSample+arrowhead(1, 0))
-	}
-	// The minor kinds sort last, but belong behind the others.
-	minor := max(0, slices.IndexFunc(merged, func(s stroke) bool { return s.Kind.isMinor() }))
-	for _, s := range slices.Concat(merged[minor:], merged[:minor]) {
-		p.addPath("arrow "+string(s.Kind.Style), p.arrowOutline(&s), s.tooltip())
-		if s.noEnd {
-			p.addKey(arrowLayer, "no arrival recorded", "arrow "+string(Rest), "M0 0H18"+cross)
+	hasLabel := false
+	for _, s := range p.thinOut(strokes, maxArrows) {
+		p.addMark(arrowLayer, s.Kind, path{Class: "arrow ", D: p.arrowOutline(&s), Title: s.tooltip()})
+		switch {
+		case s.noEnd && s.Label != "":
+			p.addKey(arrowLayer, s.Kind, "arrow ", crossSample)
+			if !hasLabel {
+				direction := math.Copysign(1, float64(s.to-s.from))
+				p.addLabel("moment", s.left, p.y(s.from)+direction*(p.gap/3+22)+4, s.Label)
+			}
+			hasLabel = true
+		case s.noEnd:
+			p.addKey(arrowLayer, Kind{Name: "no arrival recorded", Style: Rest}, "arrow ", crossSample)
+			fallthrough
+		default:
+			p.addKey(arrowLayer, s.Kind, "arrow ", barSample+arrowhead(1, 0))
 		}
 	}
 }
 
 // cross ends an arrow that is not known to have arrived.
 const cross = "m-3-3l6 6m0-6l-6 6"
+
+// crossSample is such an arrow in the legend.
+const crossSample = "M0 0H18" + cross
 
 // arrowOutline returns the part of an arrow that is in range. It stays clear of the bars on lifelines.
 func (p *drawnPanel) arrowOutline(s *stroke) string {

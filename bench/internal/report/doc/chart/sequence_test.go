@@ -36,7 +36,8 @@ func TestSequenceDrawsEveryMarkInRange(t *testing.T) {
 		assert.Equal(t, 10, strings.Count(page, "<title>&lt;"+name), name)
 		assert.Equal(t, 1, strings.Count(page, name+"</li>"), "key of %s", name)
 	}
-	assert.NotContains(t, page, "merged")
+	assert.NotContains(t, page, "thinned out")
+	assert.NotContains(t, page, "faded", "nothing stands out")
 	assert.Contains(t, page, ">100 ms<")
 }
 
@@ -47,8 +48,7 @@ func TestSequenceMergesTheMostNumerousKindAndSaysSo(t *testing.T) {
 	page := panelHTML(p)
 	assert.LessOrEqual(t, strings.Count(page, `class="arrow`), maxArrows)
 	assert.Equal(t, 2, strings.Count(page, "<title>vote"))
-	assert.Regexp(t, `2,002 messages are merged into \d+ arrows`, page)
-	assert.Contains(t, page, "of 4,000 bars are merged")
+	assert.Contains(t, page, "thinned out")
 	assert.Contains(t, page, "stroke-dasharray")
 }
 
@@ -58,8 +58,27 @@ func TestSequenceSamplesConcurrentRequestsAndSaysSo(t *testing.T) {
 		p.Requests = append(p.Requests, p.Focus)
 	}
 	page := panelHTML(p)
-	assert.Contains(t, page, "Only 20 of 256 requests are shown.")
-	assert.Equal(t, 19, strings.Count(page, `class="span request`))
+	assert.Contains(t, page, "thinned out")
+	assert.Equal(t, maxRequestRows-1, strings.Count(page, `class="span request`))
+}
+
+func TestSequenceFadesAllButThePath(t *testing.T) {
+	p := busyPanel(2000)
+	own := &p.Arrows[1000]
+	own.Kind.Marked, own.Tooltip = true, "own"
+	p.Requests[0].Kind = Kind{Name: "get", Style: "c6"}
+	p.Steps = []Step{{Label: "in transit", Duration: 7 * time.Millisecond, Spans: []Interval{own.Interval}}}
+	page := panelHTML(p)
+
+	faded, rest, ok := strings.Cut(page, "</g>")
+	require.True(t, ok)
+	assert.Contains(t, faded, "&lt;append")
+	assert.Regexp(t, `class="arrow  marked"[^>]*><title>own<`, rest, "it is not merged with its neighbors")
+	assert.Equal(t, 1, strings.Count(rest, `class="arrow`))
+	assert.NotContains(t, rest, "&lt;fsync")
+	assert.Contains(t, rest, `class="span request c6"`)
+	assert.Equal(t, 1, strings.Count(page, "append</li>"))
+	assert.Regexp(t, `>7 ms</text>\s*<text[^>]*>in transit<`, page)
 }
 
 func TestSequenceImageIsValidXML(t *testing.T) {
@@ -67,7 +86,7 @@ func TestSequenceImageIsValidXML(t *testing.T) {
 	img := Image{Sequence: &Sequence{Panels: []Panel{busyPanel(2000), {}}}}
 	require.NoError(t, img.WriteSVG(&svg))
 	require.NoError(t, xml.Unmarshal([]byte(svg.String()), new(struct{})))
-	assert.Contains(t, svg.String(), "messages are merged")
+	assert.Contains(t, svg.String(), "thinned out")
 	assert.Contains(t, svg.String(), ">fsync</text>")
 	assert.NotContains(t, svg.String(), "NaN")
 }

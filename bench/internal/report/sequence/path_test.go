@@ -1,0 +1,197 @@
+package sequence
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+
+	"raftlab/bench/internal/recording"
+)
+
+// script builds a recording around one request, which node 1 serves as the leader. Times are in milliseconds.
+type script struct{ Variant }
+
+// ownIndex is that of the request's entry.
+const ownIndex = 7
+
+func newScript(class string, latency time.Duration) *script {
+	rec := add(puts(), class, int(latency))
+	if class != "get" {
+		rec.Requests[0].Index = ownIndex
+	}
+	return &script{Variant{Recording: rec}}
+}
+
+func (s *script) send(messageType string, from, to uint64, sent, received time.Duration) *recording.Message {
+	m := recording.Message{Type: messageType, From: from, To: to, Sent: sent * ms, Received: received * ms}
+	s.Recording.Messages = append(s.Recording.Messages, m)
+	return &s.Recording.Messages[len(s.Recording.Messages)-1]
+}
+
+func (s *script) append(index, to uint64, sent, received time.Duration) *recording.Message {
+	m := s.send(recording.TypeAppend, 1, to, sent, received)
+	m.Entries, m.Indexes = 1, recording.IndexRange{First: index, Last: index}
+	return m
+}
+
+func (s *script) ack(index, from uint64, sent, received time.Duration) {
+	s.send(recording.TypeAppendResponse, from, 1, sent, received).Acknowledged = index
+}
+
+func (s *script) fsync(index, node uint64, start, end time.Duration) {
+	s.Recording.Writes = append(s.Recording.Writes, recording.Write{
+		Node: node, Start: start * ms, End: end * ms, Synced: true,
+		Indexes: recording.IndexRange{First: index, Last: index},
+	})
+}
+
+// draw returns the steps of the request, and the marks that stand out with their starts.
+func (s *script) draw() (steps, marked []string) {
+	slices.SortStableFunc(s.Recording.Messages, func(a, b recording.Message) int { return int(a.Sent - b.Sent) })
+	p := single(s.Variant).Panels[0]
+	for _, step := range p.Steps {
+		steps = append(steps, fmt.Sprint(step.Duration, " ", step.Label))
+	}
+	for _, a := range p.Arrows {
+		if a.Kind.Marked {
+			marked = append(marked, fmt.Sprint(a.Kind.Name, " at ", a.Start))
+		}
+	}
+	for _, line := range p.Lifelines {
+		for _, bar := range line.Bars {
+			if bar.Kind.Marked {
+				marked = append(marked, fmt.Sprint("fsync on ", line.Name, " at ", bar.Start))
+			}
+		}
+	}
+	return steps, marked
+}
+
+func TestPathOfAPutRunsThroughTheFasterFollower(t *testing.T) {
+	s := newScript("put", 25)
+	s.fsync(6, 3, 0, 10)
+	s.ack(6, 3, 10, 11)
+	s.append(ownIndex, 2, 1, 4)
+	s.append(ownIndex, 3, 1, 2)
+	s.append(8, 3, 3, 4)
+	s.fsync(ownIndex, 1, 1, 11)
+	s.fsync(ownIndex, 2, 11, 21)
+	s.fsync(ownIndex, 3, 10, 20)
+	s.ack(8, 3, 20, 21)
+	s.ack(ownIndex, 2, 21, 24)
+
+	steps, marked := s.draw()
+	assert.Equal(t, []string{
+		"1ms to the leader, and queued there", "1ms append to node 3", "8ms behind other fsyncs on node 3",
+		"10ms fsync on node 3", "1ms acknowledgment", "4ms applied, and back to the client",
+	}, steps)
+	assert.Equal(t, []string{
+		"append at 1ms", "acknowledgment at 20ms", "fsync on node 1 at 1ms", "fsync on node 3 at 10ms",
+	}, marked)
+
+	s.Recording.Nodes = []uint64{1, 2, 3, 4, 5}
+	steps, marked = s.draw()
+	assert.Contains(t, steps, "10ms fsync on node 2", "five nodes need two followers")
+	assert.Len(t, marked, 7)
+
+	s.Recording.Requests[0].Index = 0
+	steps, marked = s.draw()
+	assert.Empty(t, slices.Concat(steps, marked), "nothing links the put")
+}
+
+func TestOnlyABlockingLoopWaitsForTheFsyncsOfOthers(t *testing.T) {
+	for loop, last := range map[string]string{
+		"serial": "8ms to the client, behind other fsyncs",
+		"async":  "8ms applied, and back to the client",
+	} {
+		s := newScript("put", 30)
+		s.Settings = map[string]string{"raft-loop": loop}
+		s.fsync(ownIndex, 1, 0, 10)
+		s.append(ownIndex, 2, 10, 11)
+		s.fsync(ownIndex, 2, 11, 21)
+		s.ack(ownIndex, 2, 21, 22)
+		s.fsync(9, 1, 20, 30)
+		steps, _ := s.draw()
+		assert.Equal(t, []string{
+			"10ms fsync on the leader", "1ms append to node 2", "10ms fsync on node 2", "1ms acknowledgment", last,
+		}, steps, loop)
+	}
+}
+
+func TestPathEndsWithASlowFsyncOfTheLeader(t *testing.T) {
+	s := newScript("put", 20)
+	s.fsync(ownIndex, 1, 0, 20)
+	s.append(ownIndex, 2, 0, 1)
+	s.ack(ownIndex, 2, 1, 2)
+	steps, _ := s.draw()
+	assert.Equal(t, []string{"1ms append to node 2", "1ms acknowledgment", "18ms rest of the fsync on the leader"}, steps)
+
+	s.Recording.Nodes, s.Recording.Messages = []uint64{1}, nil
+	steps, _ = s.draw()
+	assert.Equal(t, []string{"20ms fsync on the leader"}, steps)
+}
+
+func TestPathHasARejectedAppendAndItsChunks(t *testing.T) {
+	s := newScript("put", 10)
+	rejected := s.append(ownIndex, 2, 0, 0)
+	rejected.Seen, rejected.ExceededLimit = recording.OnlySent, 1000
+	s.append(ownIndex, 2, 6, 7).Chunk = 1
+	s.send(recording.TypeResponse, 2, 1, 7, 8).RespondsTo = recording.TypeAppend
+	s.append(ownIndex, 2, 8, 9).Chunk = 2
+	s.ack(ownIndex, 2, 9, 10)
+	s.send(recording.TypeResponse, 2, 1, 9, 10).RespondsTo = recording.TypeAppend
+
+	steps, marked := s.draw()
+	assert.Equal(t, []string{
+		"6ms rejected append, until the retry", "3ms 2 chunks to node 2", "1ms acknowledgment",
+	}, steps)
+	assert.Equal(t, []string{
+		"append rejected by gRPC at 0s", "chunk at 6ms", "RPC response at 7ms", "chunk at 8ms", "acknowledgment at 9ms",
+	}, marked)
+}
+
+func TestPathOfAPacedPutHasItsEarlierChunks(t *testing.T) {
+	for class, want := range map[string][]string{
+		"large-put": {"append at 0s", "append at 2ms", "acknowledgment at 3ms"},
+		"small-put": {"append at 2ms", "acknowledgment at 3ms"},
+	} {
+		s := newScript(class, 4)
+		s.append(5, 2, 0, 1).Paced = true
+		s.append(6, 2, 1, 2)
+		s.append(ownIndex, 2, 2, 3).Paced = true
+		s.ack(ownIndex, 2, 3, 4)
+		_, marked := s.draw()
+		assert.Equal(t, want, marked, class)
+	}
+}
+
+func TestPathOfAGetHasTheRoundsThatFit(t *testing.T) {
+	s := newScript("get", 22)
+	s.send(recording.TypeReadIndex, 3, 1, 1, 6)
+	s.send(recording.TypeReadIndex, 2, 1, 12, 17)
+	for _, sent := range []time.Duration{2, 6, 14} {
+		s.send(recording.TypeHeartbeat, 1, 2, sent, sent+5)
+		s.send(recording.TypeHeartbeatResponse, 2, 1, sent+5, sent+10)
+	}
+	s.send(recording.TypeReadIndexResponse, 1, 2, 12, 17)
+	s.send(recording.TypeReadIndexResponse, 1, 3, 16, 21)
+
+	for mode, want := range map[string][]string{
+		"follower": {
+			"5ms ReadIndex request", "5ms heartbeat", "5ms heartbeat response", "5ms ReadIndex response",
+			"2ms client RPC, and queued at a node",
+		},
+		"linearizable": {
+			"5ms heartbeat (mean of 2)", "5ms heartbeat response (mean of 2)", "8ms client RPC, and queued at a node",
+		},
+		"lease": {"22ms client RPC, and queued at a node"},
+	} {
+		s.Settings = map[string]string{"read": mode}
+		steps, _ := s.draw()
+		assert.Equal(t, want, steps, mode)
+		assert.Equal(t, mode != "lease", single(s.Variant).Caption != "", mode)
+	}
+}

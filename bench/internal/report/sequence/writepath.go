@@ -1,0 +1,164 @@
+package sequence
+
+import (
+	"slices"
+
+	"raftlab/bench/internal/recording"
+	"raftlab/bench/internal/report/doc/chart"
+	"raftlab/bench/internal/xslices"
+)
+
+// replication is how the log entry of a write reached a quorum.
+type replication struct {
+	rec     *recording.Recording
+	request recording.Request
+	during  []recording.Message // see messagesDuring
+	entries recording.IndexRange
+	leader  uint64
+	// acks has the acknowledgments that the leader waited for, in the order of their arrival.
+	acks []recording.Message
+}
+
+// writePath follows the entry of a write to the followers that formed the quorum, and back.
+func writePath(v Variant, request recording.Request) path {
+	rec := v.Recording
+	r := &replication{rec: rec, request: request, during: messagesDuring(rec, request)}
+	r.entries = r.findEntries()
+	if !r.findQuorum() {
+		return path{}
+	}
+	p := path{messages: map[recording.Message]chart.Kind{}, writes: map[recording.Write]bool{}}
+	nodes := []uint64{r.leader}
+	largeSize := largeValueSize(rec)
+	for _, ack := range r.acks {
+		appends := r.appendsTo(ack.From)
+		for _, m := range slices.Concat(appends, r.responsesBetween(appends)) {
+			p.messages[m] = messageKind(m, largeSize)
+		}
+		p.messages[ack] = acknowledgment
+		nodes = append(nodes, ack.From)
+	}
+	for _, node := range nodes {
+		for _, w := range r.writesOn(node) {
+			p.writes[w] = true
+		}
+	}
+	t := newTimeline(v, request)
+	r.divide(t, p.messages)
+	p.steps, p.waits = t.steps, t.waits
+	return p
+}
+
+// findEntries returns the entries of the write. The response to a paced one names only its last chunk, and the
+// chunks of concurrent writes take turns, so the range then has all chunks that were sent since the request began.
+func (r *replication) findEntries() recording.IndexRange {
+	entries := recording.IndexRange{First: r.request.Index, Last: r.request.Index}
+	paced := xslices.Filter(r.during, func(m recording.Message) bool { return m.Paced })
+	hasEntry := func(m recording.Message) bool { return m.Indexes.Contains(r.request.Index) }
+	if r.request.Class != "small-put" && slices.ContainsFunc(paced, hasEntry) { // a small put only shares an append
+		entries.First = min(entries.First, paced[0].Indexes.First)
+	}
+	return entries
+}
+
+// findQuorum sets the leader and its acknowledgments. It reports whether the recording has them.
+func (r *replication) findQuorum() bool {
+	if len(r.rec.Nodes) == 1 {
+		r.leader = r.rec.Nodes[0]
+		return true
+	}
+	acks := xslices.Filter(r.during, func(m recording.Message) bool {
+		return hasArrived(m) && m.Acknowledged >= r.request.Index
+	})
+	if len(acks) == 0 {
+		return false
+	}
+	sortByArrival(acks)
+	r.leader = acks[len(acks)-1].To // an earlier leader may have had another entry at the same index
+
+	needed := len(r.rec.Nodes) / 2 // a majority with the leader, which applies nothing before its own fsync
+	seen := map[uint64]bool{}
+	for _, ack := range acks {
+		if ack.To == r.leader && !seen[ack.From] && len(r.acks) < needed {
+			seen[ack.From] = true
+			r.acks = append(r.acks, ack)
+		}
+	}
+	return slices.ContainsFunc(r.appendsTo(r.lastAck().From), hasArrived)
+}
+
+// lastAck returns the acknowledgment that completed the quorum.
+func (r *replication) lastAck() recording.Message { return r.acks[len(r.acks)-1] }
+
+// appendsTo returns the messages that carried the entries to a follower before it acknowledged them.
+func (r *replication) appendsTo(follower uint64) []recording.Message {
+	ack := r.acks[slices.IndexFunc(r.acks, func(m recording.Message) bool { return m.From == follower })]
+	return xslices.Filter(r.during, func(m recording.Message) bool {
+		hasEntry := m.Indexes.Contains(r.request.Index) || m.Paced && m.Indexes.Overlaps(r.entries)
+		return hasEntry && m.From == r.leader && m.To == follower && m.Received <= ack.Sent
+	})
+}
+
+// responsesBetween returns the responses for which the chunks to one follower waited, if each is a unary RPC.
+func (r *replication) responsesBetween(appends []recording.Message) []recording.Message {
+	if len(appends) < 2 {
+		return nil
+	}
+	first, last := appends[0], appends[len(appends)-1]
+	return xslices.Filter(r.during, func(m recording.Message) bool {
+		return m.RespondsTo == recording.TypeAppend && m.From == first.To &&
+			m.Sent >= first.Received && m.Received <= last.Sent
+	})
+}
+
+// writesOn returns the writes of the entries to a node's WAL during the request.
+func (r *replication) writesOn(node uint64) []recording.Write {
+	return xslices.Filter(r.rec.Writes, func(w recording.Write) bool {
+		return w.Node == node && w.Indexes.Overlaps(r.entries) && w.Start >= r.request.Start && w.End <= r.request.End
+	})
+}
+
+// writeOf returns the last of those writes, which has the request's own entry.
+func (r *replication) writeOf(node uint64) (w recording.Write, ok bool) {
+	writes := r.writesOn(node)
+	if len(writes) == 0 {
+		return recording.Write{}, false
+	}
+	return writes[len(writes)-1], true
+}
+
+// divide adds the steps along the follower that completed the quorum. The leader's own fsync is a step only as far
+// as nothing ran beside it: before the append, as with raft-loop=serial, or after the acknowledgment.
+func (r *replication) divide(t *timeline, kinds map[recording.Message]chart.Kind) {
+	for _, role := range r.rec.Roles {
+		if role.Node == r.leader && role.Name == "leader" && role.At > r.rec.Start && role.At < r.request.End {
+			t.advance(role.At, "until "+nodeName(r.leader)+" is elected", t.waiting)
+		}
+	}
+	atLeader := toLeader
+	if r.request.Class == "rmw" {
+		atLeader = getAndToLeader
+	}
+	own, hasOwn := r.writeOf(r.leader)
+
+	if len(r.acks) > 0 {
+		ack := r.lastAck()
+		appends, follower := r.appendsTo(ack.From), nodeName(ack.From)
+		if hasOwn && own.End <= appends[0].Sent {
+			t.write(own, "the leader", atLeader)
+			atLeader = queuedOn("the leader")
+		}
+		t.wait(r.leader, appends[0].Sent, atLeader)
+		t.send(appends, kinds)
+		if w, ok := r.writeOf(ack.From); ok && w.End <= ack.Sent {
+			t.write(w, follower, queuedOn(follower))
+		}
+		t.wait(ack.From, ack.Sent, queuedOn(follower))
+		t.advance(ack.Received, "acknowledgment", acknowledgment)
+		atLeader = queuedOn("the leader")
+	}
+	if hasOwn {
+		t.write(own, "the leader", atLeader)
+	}
+	t.wait(r.leader, r.request.End, toClient)
+}
