@@ -47,11 +47,11 @@ func describeLoad(r *report.Report, v *results.Variant) string {
 	counts := r.ValuesOf(param.Clients.Name)
 	last := len(counts) - 1
 	counts[last] = param.Clients.With(counts[last]).Label()
-	load += " from " + humanize.Alternatives(counts)
+	load += " of " + phrase.ValueSizes(v.Config) + " from " + humanize.Alternatives(counts)
 	if v.Rate() > 0 {
 		load += " in an open loop at " + humanize.Count(v.Rate()) + " ops/s"
 	}
-	return load + "; " + phrase.ValueSizes(v.Config) + "."
+	return load + "."
 }
 
 // describeStorage names a variant's storage in a sentence.
@@ -79,10 +79,7 @@ func formatRoundTrip(v *results.Variant) string {
 // describeLink names the link between the nodes of a variant, as in "4 ms RTT at 50MB/s".
 func describeLink(v *results.Variant) string {
 	link := "loopback"
-	if v.IsSimulated() {
-		link = "undelayed links"
-	}
-	if delay := param.LinkDelay.In(v.Config); !delay.IsZero() {
+	if delay := param.LinkDelay.In(v.Config); !delay.IsZero() || v.IsSimulated() {
 		link = delay.Sentence()
 	}
 	if bandwidth := param.LinkBandwidth.In(v.Config); !bandwidth.IsZero() {

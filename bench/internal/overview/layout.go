@@ -94,7 +94,7 @@ func leadingCharts(o *Overview) []doc.Block {
 
 // detailsLink links to the page of one run.
 func detailsLink(r *report.Report) doc.Paragraph {
-	subject := "The report of the experiment " + r.Run.Experiment.Name
+	const subject = "This part's own report"
 	return doc.Paragraph{
 		Text:     subject + " has more charts and the details of every variant.",
 		Tone:     doc.Soft,

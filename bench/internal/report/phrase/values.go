@@ -7,8 +7,7 @@ import (
 	"raftlab/bench/internal/param"
 )
 
-// ValueSizes describes the values of a variant's load as a clause: "the values have 256 B", or "98% of the
-// values have 256 B, and 2% have 1 MiB".
+// ValueSizes names the values of a variant's load: "256 B values", or "256 B values (98%) and 1 MiB values (2%)".
 func ValueSizes(config map[string]string) string {
 	format := func(f param.Field) string {
 		if bytes, ok := f.Number(); ok {
@@ -21,9 +20,9 @@ func ValueSizes(config map[string]string) string {
 	ratio := param.LargeValueRatio.Of(config)
 	switch {
 	case ratio == 0, param.LargeValueSize.Of(config) == 0:
-		return "the values have " + small
+		return small + " values"
 	case ratio == 1:
-		return "the values have " + large
+		return large + " values"
 	}
-	return fmt.Sprintf("%.6g%% of the values have %s, and %.6g%% have %s", 100*(1-ratio), small, 100*ratio, large)
+	return fmt.Sprintf("%s values (%.6g%%) and %s values (%.6g%%)", small, 100*(1-ratio), large, 100*ratio)
 }
