@@ -32,7 +32,7 @@ func (t Table) fit(room int) []Table {
 	for priority := Redundant; priority < Essential; priority++ {
 		for i := len(t.Columns) - 1; i >= 0 && t.need() > room; i-- {
 			if t.Columns[i].Priority == priority {
-				t = t.without(i)
+				t = t.Without(i)
 			}
 		}
 	}
@@ -43,7 +43,7 @@ func (t Table) fit(room int) []Table {
 func (t Table) shortenBars(column, excess int) Table {
 	full := t.widths()[column]
 	if full-excess < minBarWidth {
-		return t.without(column)
+		return t.Without(column)
 	}
 	t = t.keep(func(int) bool { return true })
 	for _, row := range t.Rows {
@@ -136,8 +136,6 @@ func span(widths []int) int {
 	}
 	return total
 }
-
-func (t Table) without(column int) Table { return t.keep(func(i int) bool { return i != column }) }
 
 // keep returns a copy of the table with the columns whose index is wanted.
 func (t Table) keep(isWanted func(column int) bool) Table {

@@ -98,6 +98,9 @@ func (t Table) hasValues(column int) bool {
 // DropEmptyColumns removes the columns that have no values.
 func (t *Table) DropEmptyColumns() { *t = t.keep(t.hasValues) }
 
+// Without returns a copy of the table that lacks the column with the given index, if it has one.
+func (t Table) Without(column int) Table { return t.keep(func(i int) bool { return i != column }) }
+
 // SetPriority sets the priority of the columns that have one of the headings.
 func (t *Table) SetPriority(p Priority, headings ...string) {
 	for i, c := range t.Columns {

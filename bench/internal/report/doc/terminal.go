@@ -22,6 +22,8 @@ const (
 const (
 	// indent is one level of indentation.
 	indent = "  "
+	// subtitleGap separates a title from a subtitle on the same line.
+	subtitleGap = "   "
 	// columnGap is the number of spaces before each column of a table.
 	columnGap = 2
 	// minCompactLabelWidth keeps the commands of a compact document in the same column.
@@ -103,10 +105,12 @@ func (t *terminal) topSection(s Section) {
 		blocks[0] = table
 	}
 	switch title := printable.Line(s.visibleTitle()); {
-	case title != "" && s.Subtitle != "":
-		t.wrap(title+"   ", s.Subtitle)
-	case title != "":
+	case title == "":
+	case s.Subtitle != "" && width(title+subtitleGap+s.Subtitle) <= t.textWidth():
+		t.line(title + subtitleGap + printable.Line(s.Subtitle))
+	default:
 		t.heading(title)
+		t.paragraph("", s.Subtitle)
 	}
 	t.blocks(blocks)
 }
@@ -184,8 +188,11 @@ func (t *terminal) paragraph(mark, text string) {
 
 // wrap writes prose after a prefix. Continuation lines are indented by the width of the prefix.
 func (t *terminal) wrap(prefix, text string) {
-	t.line(wrap.Text(prefix, printable.Line(text), min(cmp.Or(t.width, TextWidth), TextWidth)))
+	t.line(wrap.Text(prefix, printable.Line(text), t.textWidth()))
 }
+
+// textWidth returns the width at which prose wraps.
+func (t *terminal) textWidth() int { return min(cmp.Or(t.width, TextWidth), TextWidth) }
 
 func (t *terminal) commands(list Commands) {
 	t.paragraph("", list.Title)

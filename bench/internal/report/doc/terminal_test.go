@@ -86,3 +86,10 @@ func TestNamesWrapInNarrowTerminal(t *testing.T) {
 func TestBar(t *testing.T) {
 	assert.Equal(t, []string{"", "▏", "█▌", "████"}, []string{Bar(0, 8, 4), Bar(0.01, 8, 4), Bar(3, 8, 4), Bar(8, 8, 4)})
 }
+
+func TestSubtitleThatDoesNotFitGetsItsOwnLine(t *testing.T) {
+	subtitle := strings.Repeat("word ", 15) + "end"
+	d := Document{Compact: true, Sections: []Section{{Title: "Title", Subtitle: subtitle, Blocks: Paragraphs("text")}}}
+	assert.Equal(t, "Title   "+subtitle+"\n  text\n", d.TextFor(TextWidth))
+	assert.Equal(t, "Title\n  "+subtitle+"\n  text\n", d.TextFor(MinTextWidth))
+}
