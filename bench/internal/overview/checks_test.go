@@ -5,9 +5,14 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/request"
+	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/warning"
+	"raftlab/bench/internal/study/all"
 )
 
 // Noise in any number of parts gets one line, whose command repeats them with the user's settings.
@@ -33,4 +38,17 @@ func TestNoiseGetsOneLine(t *testing.T) {
 	assert.Contains(t, page, "the machine was busy")
 	assert.Contains(t, page, command)
 	assert.NotContains(t, page, "try --")
+}
+
+// The first table gives no advice, but its figures lead the page.
+func TestNoiseLineCoversTheFirstTable(t *testing.T) {
+	run := simulateThroughput(t, nil, func(map[string]string) float64 { return 10e3 })
+	lineOf := func(run *results.Run) doc.Commands {
+		return noiseLine(&Overview{Runs: map[string]*report.Report{ThroughputID: all.NewReport(ThroughputID, run)}})
+	}
+	assert.Empty(t, lineOf(run).Items)
+
+	noisy := lineOf(disturb(run, run.Design.Controls()[0].Variant, 1, 1.6))
+	require.Len(t, noisy.Items, 1)
+	assert.Contains(t, noisy.Items[0].Purpose, throughputTitle)
 }

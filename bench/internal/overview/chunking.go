@@ -39,20 +39,30 @@ func presentChunking(r *report.Report) finding {
 	f := finding{
 		setup: "The leader can split an append that gRPC has rejected (reactive), or build appends that fit (raft). " +
 			"It can also cut a large value into several messages (fragment) or log entries (paced).",
-		table: chunkingTable(r),
+		tables: []doc.Table{chunkingTable(r)},
 	}
-	isDefaultSafe := true
+	isDefaultSafe, stallsUnsplit := true, false
 	for _, measured := range r.Run.MeasuredVariants() {
 		v := r.Variant(measured.ID)
 		f.reason = cmp.Or(f.reason, describeRemedy(r, v))
+		stallsUnsplit = stallsUnsplit || stalls(v) && measured.Has(param.ChunkingNone)
 		if measured.Baseline {
 			isDefaultSafe = isDefaultSafe && v.Worked() && v.Errors == 0
 		}
 	}
+	f.summary = "No advice: the default, chunking=fragment, did not work under every load."
 	if isDefaultSafe {
 		f.advice = "The default, chunking=fragment, works under both loads."
+		f.summary = "Keep chunking=fragment."
+	}
+	if stallsUnsplit {
+		f.summary += " Unsplit appends can stall replication once they exceed the size limit."
 	}
 	return f
+}
+
+func stalls(v *answer.VariantSummary) bool {
+	return v.Limit != nil && v.Limit.Kind == results.LimitStalls
 }
 
 // chunkingTable says what happens at the limit, with a row for each strategy and a column for each
@@ -110,7 +120,7 @@ func describeOutcome(v *answer.VariantSummary) string {
 // describeRemedy gives the rule for append-size, if the load of a stalled variant has worked with it. It
 // returns "" otherwise, or if the variant has not stalled.
 func describeRemedy(r *report.Report, v *answer.VariantSummary) string {
-	if v.Limit == nil || v.Limit.Kind != results.LimitStalls {
+	if !stalls(v) {
 		return ""
 	}
 	for _, other := range report.WorkingVariants(r) {

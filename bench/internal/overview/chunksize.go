@@ -2,11 +2,16 @@ package overview
 
 import (
 	"fmt"
+	"math"
 	"slices"
 
+	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/param"
+	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/doc/chart"
+	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/report/plot"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
@@ -48,11 +53,12 @@ func pointlessChunkSizes(m *experiment.Matrix) string {
 func presentChunkSizes(c comparison) finding {
 	cpu := tableColumn{heading: "CPU per put", metric: results.MetricLeaderCPU}
 	return finding{
-		setup:  "The leader sends a large append in chunks, each of which is one gRPC message.",
-		table:  c.table("size", nameWithDefault, "MB/s", c.latency(), cpu),
-		chart:  chunkSizeChart(c),
-		advice: c.advice(),
-		reason: describeCliff(c),
+		setup:   "The leader sends a large append in chunks, each of which is one gRPC message.",
+		tables:  []doc.Table{c.table(param.ChunkSize.Name, nameWithDefault, "MB/s", c.latency(), cpu)},
+		chart:   chunkSizeChart(c),
+		advice:  c.advice(),
+		reason:  describeCliff(c),
+		summary: summarizeChunkSizes(c),
 	}
 }
 
@@ -67,6 +73,7 @@ func chunkSizeChart(c comparison) *chart.Chart {
 	if plot == nil {
 		return nil
 	}
+	plot.Title, plot.Takeaway, plot.Caption = "Throughput by chunk size", "", "" // the part has its own words
 	labels := map[float64]string{}
 	for _, p := range curve.Points {
 		switch v := c.Variant(p.Variant); {
@@ -82,11 +89,43 @@ func chunkSizeChart(c comparison) *chart.Chart {
 	return plot
 }
 
-// nameChunkSize names a variant in a sentence about chunk sizes.
-func nameChunkSize(v, _ *results.Variant) string { return v.ValueOf(param.ChunkSize.Name) }
+// summarizeChunkSizes names all sizes that the judge has not rejected, and then the others. It also names the
+// codec, whose buffer pool decides which sizes are slow. It returns "" if there is none to avoid.
+func summarizeChunkSizes(c comparison) string {
+	var kept, rejected []string
+	slowestKept, fastestRejected := math.Inf(1), 0.0
+	for _, v := range c.variants {
+		size := v.Variant.ValueOf(param.ChunkSize.Name)
+		if c.avoids(v) {
+			rejected = append(rejected, phrase.Join(" ", size, describeLoss(c, v)))
+			fastestRejected = max(fastestRejected, c.length(v))
+		} else {
+			kept = append(kept, size)
+			slowestKept = min(slowestKept, c.length(v))
+		}
+	}
+	if len(kept) == 0 || len(rejected) == 0 {
+		return ""
+	}
+	verdict := "were fastest"
+	switch {
+	case slowestKept < fastestRejected: // as with a size that is too noisy to reject
+		verdict = "cannot be ruled out"
+	case len(kept) == 1:
+		verdict = "was fastest"
+	}
+	return fmt.Sprintf("With %s, %s %s; avoid %s.", c.baseline.Variant.LeaderField(param.Codec.Name).Flag(),
+		humanize.List(kept), verdict, humanize.List(rejected))
+}
 
-// nameCodec names the codec, whose buffer pool decides which chunk sizes are slow.
-func nameCodec(v, _ *results.Variant) string { return "with " + v.LeaderField(param.Codec.Name).Flag() }
+// describeLoss gives the change in a variant's row as "(-31%)", if that is the significant loss for which it is to be
+// avoided. It returns "" if the variant loses in another metric, or only to others than the baseline.
+func describeLoss(c comparison, v *answer.VariantSummary) string {
+	if change := c.ComparisonOf(v.Variant.ID); change.Verdict == stats.Worse && change.Matters() {
+		return "(" + phrase.Delta(change.Ratio) + ")"
+	}
+	return ""
+}
 
 // describeCliff explains why chunks of 64KiB are slower than both smaller and larger ones, if they are
 // and grpc-go's buffer pool is in use. See "The cliff above 32 KiB" in docs/chunking.md.

@@ -3,8 +3,10 @@ package overview
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"raftlab/bench/internal/answer"
+	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/advice"
@@ -91,6 +93,34 @@ func (c comparison) advice() string {
 	}
 }
 
+// declared returns the declared pair whose variants have the given value of a setting, or nil.
+func (c comparison) declared(f param.Field) *answer.Comparison {
+	for i := range c.result.Declared {
+		if pair := &c.result.Declared[i]; c.Run.Variant(pair.Variant).Has(f) {
+			return pair
+		}
+	}
+	return nil
+}
+
+// describeDecrease says by how much a comparison lowers its metric: "95%", "at least 95%" or "at most 1%". It
+// returns "" if that is unknown, if the metric rises, or if pair is nil.
+func describeDecrease(pair *answer.Comparison) string {
+	if pair == nil {
+		return ""
+	}
+	amount := strings.TrimPrefix(phrase.Delta(pair.Ratio), "-")
+	switch {
+	case pair.Ratio.Equivalent():
+		return "at most " + phrase.MaxDeviation(pair.Ratio)
+	case !pair.Significant() || pair.Ratio.Center > 1:
+		return ""
+	case pair.IsBound:
+		return "at least " + amount
+	}
+	return amount
+}
+
 // tableColumn is a metric under a heading.
 type tableColumn struct{ heading, metric string }
 
@@ -127,13 +157,23 @@ func (c comparison) table(
 		}
 		t.AddRow(row...)
 	}
+	t.DropEmptyColumns()
 	return t
 }
 
+// withoutBars returns copies of some results of [comparison.table] that lack the bars, whose column has no heading.
+func withoutBars(tables []doc.Table) []doc.Table {
+	var bare []doc.Table
+	for _, t := range tables {
+		bare = append(bare, t.Without(slices.Index(t.Headings(), "")))
+	}
+	return bare
+}
+
 // bars draws the primary metric of each variant. Those to avoid have another color, and say so.
-func (c comparison) bars(axis string, label func(*answer.VariantSummary) string) *chart.Chart {
+func (c comparison) bars(title, axis string, label func(*answer.VariantSummary) string) *chart.Chart {
 	metric := results.MetricByKey(c.result.Metric)
-	plot := &chart.Chart{X: chart.Linear(c.maxLength()).Labeled(axis, phrase.Formatter(metric))}
+	plot := &chart.Chart{Title: title, X: chart.Linear(c.maxLength()).Labeled(axis, phrase.Formatter(metric))}
 	for _, v := range c.variants {
 		text := value(v, metric.Key)
 		style := chart.Fill(0)
@@ -147,6 +187,37 @@ func (c comparison) bars(axis string, label func(*answer.VariantSummary) string)
 			Segments: []chart.Segment{{Tooltip: text, Style: style, Length: c.length(v)}},
 		})
 	}
+	return plot
+}
+
+// lines draws the primary metric against a setting, whose values are named by tick. Variants that have the same
+// name are on one line. It returns nil unless at least two values of the setting have a result.
+func (c comparison) lines(title, setting string, name, tick func(*results.Variant) string) *chart.Chart {
+	metric := results.MetricByKey(c.result.Metric)
+	position := func(v *answer.VariantSummary) float64 { return v.Variant.Field(setting).Mean() }
+	ascending := slices.SortedStableFunc(slices.Values(c.variants), func(v, w *answer.VariantSummary) int {
+		return cmp.Compare(position(v), position(w))
+	})
+	var lines []chart.Series
+	var ticks []chart.Tick
+	for _, v := range ascending {
+		ticks = append(ticks, chart.Tick{Value: position(v), Label: tick(&v.Variant)})
+		lines = chart.AddPoint(lines, name(&v.Variant), chart.Point{
+			X:       position(v),
+			Y:       v.Metrics[metric.Key],
+			Tooltip: v.Variant.Field(setting).Flag() + ": " + value(v, metric.Key),
+		})
+	}
+	if ticks = slices.Compact(ticks); len(ticks) < 2 {
+		return nil
+	}
+	plot := &chart.Chart{
+		Title: title,
+		X:     chart.Exact(ticks[0].Value, ticks[len(ticks)-1].Value, true, ticks),
+		Y:     chart.Linear(chart.Highest(lines...)).Labeled(metric.Quantity+" ("+metric.Name+")", phrase.Formatter(metric)),
+	}
+	plot.X.Title = setting
+	plot.AddSeries(lines...)
 	return plot
 }
 
@@ -176,29 +247,34 @@ func value(v *answer.VariantSummary, metric string) string {
 	return phrase.WithUnit(results.MetricByKey(metric), v.Metrics[metric])
 }
 
-// nameWithDefault names a variant by its settings, and marks the baseline as the default.
+// nameWithDefault names a variant by its values, below a heading that names the setting. It marks the baseline as
+// the default.
 func nameWithDefault(v *answer.VariantSummary) string {
 	if v.Variant.Baseline {
-		return v.KeyInGroup.Flags() + " (default)"
+		return v.KeyInGroup.Values() + " (default)"
 	}
-	return v.KeyInGroup.Flags()
+	return v.KeyInGroup.Values()
 }
 
 // changeCells returns a variant's change against the baseline, or the verdict if the change is not
-// significant, and its confidence interval.
+// significant, and its confidence interval if that adds anything.
 func (c comparison) changeCells(v *answer.VariantSummary) (change, interval string) {
 	if v == c.baseline {
-		return "", "baseline"
+		return "baseline", ""
 	}
 	comparison := c.ComparisonOf(v.Variant.ID).OrBestCase()
 	switch ratio := comparison.Ratio; {
 	case comparison.IsBound:
 		return phrase.Delta(ratio), phrase.Bound(comparison)
-	case ratio.Significant():
-		return phrase.Delta(ratio), phrase.DeltaBounds(ratio)
 	case ratio.N > 0 && !ratio.HasInterval():
-		return phrase.Tentative(ratio), doc.Missing
+		return phrase.Tentative(ratio), ""
+	case ratio.Equivalent() && !ratio.Significant():
+		return phrase.Equivalence(ratio), ""
+	case !ratio.Significant():
+		return phrase.Verdict(ratio), phrase.DeltaBounds(ratio)
+	case humanize.Delta(ratio.Lo) == humanize.Delta(ratio.Hi):
+		return phrase.Delta(ratio), ""
 	default:
-		return phrase.Verdict(ratio), cmp.Or(phrase.DeltaBounds(ratio), doc.Missing)
+		return phrase.Delta(ratio), phrase.DeltaBounds(ratio)
 	}
 }

@@ -24,6 +24,7 @@ import (
 	"raftlab/bench/internal/recording"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/export"
+	"raftlab/bench/internal/report/findings"
 	"raftlab/bench/internal/report/page"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/report/plot"
@@ -372,7 +373,7 @@ func (o *outputs) checkDiagramAndProfiles(t *testing.T) {
 
 // ownWords holds the advice that parts give in their own words, and what that claims about a variant.
 var ownWords = map[string]func(*results.Variant, answer.Advice) bool{
-	"Keep the default's large, pipelined appends": func(v *results.Variant, advice answer.Advice) bool {
+	"Keep the appends pipelined": func(v *results.Variant, advice answer.Advice) bool {
 		return !v.Baseline || advice == answer.Use
 	},
 	"Send the chunks on a stream": func(v *results.Variant, advice answer.Advice) bool {
@@ -411,31 +412,29 @@ func (o *outputs) checkOverview(t *testing.T, id string) {
 	}
 
 	line := overview.summarize(part)
-	if part.topic == "" || len(o.report.Findings.Failures) > 0 {
-		return
-	}
 	assert.Contains(t, text, line)
-	result := judge.Combine(o.report.Run, loads)
-	if result.Kind == answer.Inconclusive {
-		assert.Contains(t, line, "Inconclusive")
+	if len(o.report.Findings.Failures) > 0 {
+		assert.Contains(t, line, "No advice")
 		return
 	}
-	pair := result.Pair
-	names := summaryLine{Report: o.report, part: part}
-	variant := regexp.QuoteMeta(names.name(pair.Variant, pair.Baseline))
-	baseline := regexp.QuoteMeta(names.name(pair.Baseline, pair.Variant))
-	claim := line[strings.LastIndex(line[:len(line)-1], ". ")+1:]
-	assert.Regexp(t, variant, claim)
-	if pair.Significant() && pair.Ratio.Center < 2 {
-		assert.Contains(t, claim, " "+strings.TrimLeft(humanize.Delta(pair.Ratio.Center), "+-"))
+	result := judge.Combine(o.report.Run, loads)
+	assert.Equal(t, results.SimulationOf(o.report.Run).IsTotal(), strings.HasSuffix(line, " (simulated)."), line)
+	switch {
+	case part.summary(o.report) == "":
+		assert.Contains(t, line, strings.TrimSuffix(findings.Conclude(o.report, result), "."))
+	case id == ChunkSizeID:
+		kept, rejected, _ := strings.Cut(line, "; avoid")
+		for _, row := range result.Rows {
+			size := " " + o.report.Run.Variant(row.Variant).ValueOf("chunk-size")
+			assert.Equal(t, row.Advice != answer.Avoid, strings.Contains(kept, size), line)
+			assert.Equal(t, row.Advice == answer.Avoid, strings.Contains(rejected, size), line)
+		}
+	default:
+		assert.False(t, result.Kind == answer.Inconclusive || result.Kind == answer.AvoidLosers, line)
+		for _, pair := range result.Declared {
+			if pair.Matters() {
+				assert.Contains(t, line, " "+strings.TrimPrefix(humanize.Delta(pair.Ratio.Center), "-"))
+			}
+		}
 	}
-	says := func(verb, name string) bool {
-		return regexp.MustCompile(`(?i)\b` + verb + " " + name + "[;.]").MatchString(claim)
-	}
-	adviceOn := func(id string) answer.Advice { return result.RowLike(o.report.Run, id).Advice }
-	assert.Equal(t, result.Kind == answer.TradeOff, strings.Contains(claim, "trade-off"), claim)
-	assert.Equal(t, len(result.With(answer.Use)) > 0, says("keep", baseline) || says("use", variant), claim)
-	assert.True(t, !says("keep", baseline) || adviceOn(pair.Baseline) == answer.Use, claim)
-	assert.True(t, !says("use", variant) || adviceOn(pair.Variant) == answer.Use, claim)
-	assert.True(t, !says("avoid", variant) || adviceOn(pair.Variant) == answer.Avoid, claim)
 }

@@ -64,7 +64,7 @@ func (o *Overview) Progress() doc.Document {
 	return d
 }
 
-// resultSection leads the page with large numbers, whatever limits them, the summary, and the charts.
+// resultSection leads the page with large numbers, whatever limits them, and the summary.
 func resultSection(o *Overview) doc.Section {
 	var blocks []doc.Block
 	for _, r := range o.Reports() {
@@ -74,22 +74,7 @@ func resultSection(o *Overview) doc.Section {
 	blocks = append(blocks, leadingStats(o))
 	blocks = append(blocks, doc.Note{Severity: doc.Warning, Items: problems(o)}, caveats)
 	blocks = append(blocks, summarySection(o))
-	blocks = append(blocks, leadingCharts(o)...)
 	return doc.Section{ID: page.ResultID, Title: "Results", HideTitle: true, Detail: doc.Full, Blocks: blocks}
-}
-
-// leadingCharts returns the chart of each part that has one, and then a row about latency.
-func leadingCharts(o *Overview) []doc.Block {
-	var settings doc.Charts
-	for part, r := range o.measuredParts() {
-		if figure := part.figure(r); figure != nil {
-			settings = append(settings, figure)
-		}
-	}
-	if r := o.Runs[ThroughputID]; r != nil {
-		return []doc.Block{settings, latencyColumns(r)}
-	}
-	return []doc.Block{settings}
 }
 
 // detailsLink links to the page of one run.

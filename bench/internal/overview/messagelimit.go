@@ -1,14 +1,13 @@
 package overview
 
 import (
+	"fmt"
 	"slices"
-	"strings"
 
 	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/param"
-	"raftlab/bench/internal/report/doc/chart"
-	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/results"
 )
 
@@ -36,79 +35,35 @@ func presentLimits(c comparison) finding {
 	f := finding{
 		setup: "Each chunk is as large as the limit allows. The leader sends the chunks on a stream (the default), " +
 			"or makes one RPC per chunk (peer-transport=unary).",
-		table:  c.table("transport, size limit", label, "MB/s", c.latency()),
-		chart:  limitsChart(c),
+		tables: []doc.Table{c.table("transport, size limit", label, "MB/s", c.latency())},
+		chart:  c.lines("Throughput by size limit", param.MaxMessageSize.Name, describeTransport, limitOf),
 		advice: c.advice(),
 	}
 	if len(streams) > 0 && c.recommendsDefault() && c.avoidsAll(rpcs) && !slices.ContainsFunc(streams, c.avoids) {
 		f.advice = "Send the chunks on a stream, and keep gRPC's default limit of " +
 			limitOf(&c.baseline.Variant) + "."
 		f.reason = "Unary RPCs wait a round trip after each chunk."
+		f.summary = summarizeLimits(c)
 	}
 	return f
 }
 
-// limitsChart has a line for each transport. It returns nil unless at least two limits have a value.
-func limitsChart(c comparison) *chart.Chart {
-	metric := results.MetricByKey(c.result.Metric)
-	var lines []chart.Series
-	var ticks []chart.Tick
-	for _, measured := range c.Run.MeasuredVariants() { // in the order of their limits
-		v := c.Variant(measured.ID)
-		if !v.Worked() {
-			continue
-		}
-		limit := param.MaxMessageSize.In(measured.Config)
-		ticks = append(ticks, chart.Tick{Value: limit.Mean(), Label: limit.Value})
-		lines = chart.AddPoint(lines, describeTransport(measured), chart.Point{
-			X:       limit.Mean(),
-			Y:       v.Metrics[metric.Key],
-			Tooltip: limit.Flag() + ": " + value(v, metric.Key),
-		})
+// summarizeLimits recommends the stream, and says what a low limit costs each transport. It returns "" unless
+// both are known.
+func summarizeLimits(c comparison) string {
+	stream, rpcs := c.declared(param.TransportStream), c.declared(param.TransportUnary)
+	lossOfStream, lossOfRPCs := describeDecrease(stream), describeDecrease(rpcs)
+	if lossOfStream == "" || lossOfRPCs == "" {
+		return ""
 	}
-	if ticks = slices.Compact(ticks); len(ticks) < 2 {
-		return nil
-	}
-	plot := &chart.Chart{
-		X: chart.Exact(ticks[0].Value, ticks[len(ticks)-1].Value, true, ticks),
-		Y: chart.Linear(chart.Highest(lines...)).Labeled("throughput (MB/s)", phrase.Formatter(metric)),
-	}
-	plot.X.Title = param.MaxMessageSize.Name
-	plot.AddSeries(lines...)
-	return plot
-}
-
-// nameLimit names a variant in a sentence by what sets it apart from another: its limit, its transport or both.
-func nameLimit(v, other *results.Variant) string {
-	switch {
-	case !v.DiffersIn(param.PeerTransport.Name, other):
-		return limitOf(v)
-	case !v.DiffersIn(param.MaxMessageSize.Name, other):
-		return nameTransport(v)
-	}
-	return nameTransport(v) + " under a limit of " + limitOf(v)
-}
-
-// scopeOfLimit names the transport or the limit that two variants share, or returns "".
-func scopeOfLimit(v, other *results.Variant) string {
-	switch {
-	case !v.DiffersIn(param.PeerTransport.Name, other):
-		return "with " + nameTransport(v)
-	case !v.DiffersIn(param.MaxMessageSize.Name, other):
-		return "under a limit of " + limitOf(v)
-	}
-	return ""
-}
-
-// nameTransport names a variant's transport in a sentence.
-func nameTransport(v *results.Variant) string {
-	if v.LeaderHas(param.TransportUnary) {
-		return "one RPC per chunk"
-	}
-	return "the stream"
+	return fmt.Sprintf("Stream the chunks. From a limit of %s to %s, throughput falls by %s, or by %s with unary RPCs.",
+		limitOf(c.Run.Variant(stream.Baseline)), limitOf(c.Run.Variant(stream.Variant)), lossOfStream, lossOfRPCs)
 }
 
 // describeTransport says in a label how a variant sends its chunks.
 func describeTransport(v *results.Variant) string {
-	return strings.TrimPrefix(nameTransport(v), "the ")
+	if v.LeaderHas(param.TransportUnary) {
+		return "one RPC per chunk"
+	}
+	return "stream"
 }

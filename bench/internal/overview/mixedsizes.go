@@ -3,6 +3,7 @@ package overview
 import (
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/param"
+	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/results"
 	"raftlab/kv/setting"
 )
@@ -23,20 +24,24 @@ func pointlessMixedSizes(m *experiment.Matrix) string {
 	return keepsOwnLoad(m, "mixed-sizes", conditions...)
 }
 
-// nameChunking names a variant in a sentence. What pacing gains depends on the size of its chunks.
-func nameChunking(v, _ *results.Variant) string {
-	return param.Select(v.Config, param.Chunking.Name, param.ChunkSize.Name).Flags()
-}
-
 // presentMixedSizes puts the tail latency of small puts beside the latency of the large ones.
 func presentMixedSizes(c comparison) finding {
 	large := tableColumn{heading: "large puts, p50", metric: results.CostToLarge("small-" + results.MetricP99)}
-	f := finding{table: c.table("strategy", nameWithDefault, "small puts, p99", large), advice: c.advice()}
-	if paced := c.with(param.ChunkingPaced); len(paced) > 0 && c.result.Recommends(paced[0].Variant.ID) &&
-		c.avoids(c.baseline) {
-		f.advice = "If small and large puts share a slow link, use chunking=paced with " +
-			param.ChunkSize.In(paced[0].Variant.Config).Flag() + "."
-		f.reason = "The leader then proposes a large value a few chunks at a time, so small puts can commit in between."
+	f := finding{
+		tables: []doc.Table{c.table(param.Chunking.Name, nameWithDefault, "small puts, p99", large)},
+		advice: c.advice(),
+	}
+	paced := c.with(param.ChunkingPaced)
+	if len(paced) == 0 || !c.result.Recommends(paced[0].Variant.ID) || !c.avoids(c.baseline) {
+		return f
+	}
+	// What pacing gains depends on the size of its chunks.
+	choice := "use chunking=paced with " + param.ChunkSize.In(paced[0].Variant.Config).Flag() + "."
+	f.advice = "If small and large puts share a slow link, " + choice
+	f.reason = "The leader then proposes a large value a few chunks at a time, so small puts can commit in between."
+	if change := c.ComparisonOf(paced[0].Variant.ID).OrBestCase(); change.Matters() && describeDecrease(change) != "" {
+		f.summary = "On a slow link, " + choice + " It lowers the p99 latency of small puts by " +
+			describeDecrease(change) + "."
 	}
 	return f
 }

@@ -1,7 +1,7 @@
 // Package overview reports on the runs of `make bench` together.
 //
-// Its page has a few charts, and links to the reports of the runs for the others. Its tables are terser
-// than theirs, because all of them are printed together.
+// Its page has a section for each run, which links to the run's own report for the details. Its tables are
+// terser than those of the runs, because all of them are printed together.
 package overview
 
 import (

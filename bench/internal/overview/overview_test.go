@@ -231,7 +231,7 @@ func TestAdviceFollowsTheRun(t *testing.T) {
 		{part: BatchingID, run: simulateBatching(t, nil), want: "Use ", wantNot: "Batching cut"},
 		{
 			part: BatchingID, run: simulateBatching(t, map[string]float64{"none": 6e3, "linger": 15e3}),
-			want: "With 64 clients: Use batching=linger linger=1ms; avoid batching=none", wantNot: "the default",
+			want: "With 64 clients: Use batching=linger linger=1ms", wantNot: "the default",
 		},
 		{part: ChunkSizeID, run: simulateThroughput(t, nil, equal), want: "several loads", wantNot: "ops/s"},
 		{part: AppendSizeID, run: simulateBuiltIn(t, "append-size-short", nil, equal), want: "Use ", wantNot: "Keep the"},
@@ -261,17 +261,13 @@ func TestAdviceFollowsTheRun(t *testing.T) {
 func simulateAppendSizes(t *testing.T) *results.Run {
 	t.Helper()
 	putsPerFsync := func(config map[string]string) float64 {
-		return min(param.Clients.In(config).Mean()/2, param.AppendSize.In(config).Mean()/305)
-	}
-	run := simulateBuiltIn(t, "append-size-short", nil, func(c map[string]string) float64 { return 93 * putsPerFsync(c) })
-	for i := range run.Trials {
-		trial := &run.Trials[i]
-		trial.Counters = map[string]uint64{
-			results.CounterAppends:       100,
-			results.CounterAppendEntries: uint64(100 * putsPerFsync(run.Variant(trial.Variant).Config)),
+		entries := param.AppendSize.In(config).Mean() / entrySize
+		if param.InflightMessages.In(config) == pipelined {
+			return max(entries, 87)
 		}
+		return entries
 	}
-	return run
+	return simulateBuiltIn(t, "append-size-short", nil, func(c map[string]string) float64 { return 93 * putsPerFsync(c) })
 }
 
 // simulateChunking returns a run in which the strategies fail where the real ones do.
@@ -427,26 +423,21 @@ func TestDigest(t *testing.T) {
 	golden.Check(t, path+".md", markdown.String())
 }
 
-// The page leads with the key results and a chart for each subject, under its advice.
-// The tables and the profile follow.
+// The page leads with the key results and the summary. Each part follows with its table, advice and chart.
 func TestPage(t *testing.T) {
 	page := html.UnescapeString(renderPage(t, saveOverview(t, t.TempDir(), allParts...)))
 	rest := page
 	for _, want := range []string{
-		" ms</dd><dd>put, 8 clients, WAL, 1 ms RTT",
-		"k <small>ops/s</small></dd><dd>put, 256 clients, in-memory log",
-		"Batching (in real time)", "avoid batching=none",
-		"Append size on a slow disk (simulated)", "appends of 64 entries", "up to 16MiB (default)",
-		"Message-size limit (simulated)", "Send the chunks on a stream",
-		"Chunk size (in real time)", "avoid 4KiB and 64KiB", ">default<",
-		"Latency: put, 8 clients, WAL, 1 ms RTT",
-		"Where a write's time goes",
-		">in-process<",
-		`href="throughput/report.html"`,
-		">batching=adaptive<",
+		"Median latency (p50)", ">Summary<",
+		"Throughput and latency (in real time)", "topology=in-process<", "Latency: put, 8 clients, WAL, 1 ms RTT",
+		"Where a write's time goes", `href="throughput/report.html"`,
+		"Batching (in real time)", ">adaptive<", "Batching cut", "Throughput with 64 clients",
+		"Append size on a slow disk (simulated)", ">pipelined, 1 entry<", ">one at a time, 128 entries<",
+		"Keep the appends pipelined", "Throughput by append size",
 		"stalls on appends above 64KiB",
-		"grpc-go's buffer pool",
-		">chunking=paced<",
+		"Message-size limit (simulated)", ">stream, 32KiB<", "Send the chunks on a stream", "Throughput by size limit",
+		"Chunk size (in real time)", ">1MiB (default)<", "grpc-go's buffer pool", "Throughput by chunk size", ">default<",
+		"Mixed value sizes (simulated)", ">paced<",
 		"Where the leader's CPU time goes with 256 B values",
 		"throughput/pprof/v03-baseline/leader/cpu.pb.gz",
 	} {
@@ -454,8 +445,56 @@ func TestPage(t *testing.T) {
 		_, rest, found = strings.Cut(rest, want)
 		require.True(t, found, "%q is missing or out of order", want)
 	}
+	for _, part := range Parts {
+		assert.Equal(t, 1, strings.Count(page, ">"+part.title+" ("), part.title)
+	}
+	assert.Equal(t, 1, strings.Count(page, "Send the chunks on a stream"))
 	assert.Equal(t, 5, strings.Count(page, "<figure"))
 	assert.NotRegexp(t, `<script|<link|src=|href="(https?:)?//`, page)
+}
+
+// No load has both the latency and the throughput that lead the page.
+func TestLargeFiguresHaveTheOtherFigureOfTheirLoad(t *testing.T) {
+	o := saveOverview(t, t.TempDir(), ThroughputID)
+	r := o.Runs[ThroughputID]
+	large := leadingStats(o)
+	require.Len(t, large, 2)
+	assert.Equal(t, "put, 8 clients, WAL, 1 ms RTT", large[0].Detail)
+	assert.Contains(t, unwrapped(large[0].Subject), "at "+value(r.Variant("v01"), results.MetricThroughput))
+	assert.Equal(t, "put, 256 clients, in-memory log, loopback", large[1].Detail)
+	assert.Contains(t, unwrapped(large[1].Subject), "p50 "+formatMilliseconds(r.Variant("v03"), results.MetricP50))
+}
+
+// A phone has room for the name of a row and three numbers.
+func TestFirstTableOfThePageLeadsWithResults(t *testing.T) {
+	table := fullThroughputTable(saveOverview(t, t.TempDir(), ThroughputID).Runs[ThroughputID])
+	assert.Equal(t, []string{"load", "ops/s", "p50 ms", "p99 ms"}, table.Headings()[:4])
+	names := map[string]bool{}
+	for _, row := range table.Rows {
+		names[row[0]] = true
+	}
+	assert.Len(t, names, 7, "each row has its own name")
+}
+
+// Each row differs from its neighbors in one setting, so neither is blamed for the cost of the other.
+func TestAppendSizesAreTwoLinesOfThreeSizes(t *testing.T) {
+	r := all.NewReport(AppendSizeID, simulateAppendSizes(t))
+	assert.ElementsMatch(t, []string{"inflight-messages", "append-size"}, r.Run.Experiment.Axes)
+	defaults := experiment.DefaultSettings(nil)
+	assert.Equal(t, pipelined.Value, defaults.Get(pipelined.Name))
+
+	plot := comparing(presentAppendSizes)(r).chart
+	require.Len(t, plot.Series, 2)
+	for _, line := range plot.Series {
+		assert.Len(t, line.Points, 3, line.Name)
+	}
+}
+
+func TestOmitsIntervalsThatSayNothing(t *testing.T) {
+	text := saveOverview(t, t.TempDir(), MessageLimitID, MixedSizesID).Digest().Text()
+	assert.Regexp(t, `one RPC per chunk, 32KiB .* -97% +\d`, text)
+	assert.Regexp(t, `stream, 32KiB .* equivalent within \d% +\d`, text)
+	assert.Regexp(t, `small puts, p99 +change +large puts`, text)
 }
 
 // However noisy the machine is, the warnings don't push the results off the screen.

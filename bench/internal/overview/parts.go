@@ -10,7 +10,6 @@ import (
 	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/report/plot"
-	"raftlab/bench/internal/results"
 )
 
 // The IDs of the parts that other code refers to.
@@ -37,88 +36,108 @@ type Part struct {
 	Pointless func(*experiment.Matrix) string
 
 	title   string
+	topic   string                       // labels the part's line in the summary
 	present func(*report.Report) finding // nil for the first part, which has several sections and no advice
 	// showsMessages adds a sequence diagram to the page. It suits the parts that a link or a disk limits.
 	showsMessages bool
-
-	// topic labels the part's line in the summary. It is empty if it has none.
-	topic string
-	// scope says where a sentence of that line about two variants applies. It is nil for everywhere.
-	scope func(v, other *results.Variant) string
-	// name names the first of them. It is nil for its compared settings.
-	name func(v, other *results.Variant) string
 }
 
 // finding is what a part shows of its run. Any field may be empty.
 type finding struct {
 	setup  string // explains the variants
-	table  doc.Block
+	tables []doc.Table
+	chart  *chart.Chart
 	advice string // what to use and to avoid
 	reason string
-	aside  string       // related advice that does not come from the run
-	chart  *chart.Chart // gets its wording from the other fields
+	aside  string // related advice that does not come from the run
+	// summary is the part's line in the summary. If it is empty, the conclusion of the run takes its place.
+	summary string
 }
 
 // Parts lists the parts of an overview, in the order in which they are measured and shown.
 var Parts = []Part{
-	{ID: ThroughputID, Experiment: "throughput", RecordedTime: 70 * time.Second, title: throughputTitle},
+	{
+		ID: ThroughputID, Experiment: "throughput",
+		RecordedTime: 70 * time.Second,
+		title:        throughputTitle, topic: "Calls",
+	},
 	{
 		ID: BatchingID, Experiment: "batching-short", Pointless: pointlessBatching,
 		RecordedTime: 33 * time.Second,
-		title:        "Batching", present: presentBatching,
-		topic: "Batching",
+		title:        "Batching", topic: "Batching", present: presentBatching,
 	},
 	{
 		ID: AppendSizeID, Experiment: "append-size-short", Pointless: pointlessAppendSizes,
-		RecordedTime: 29 * time.Second,
-		title:        "Append size on a slow disk", present: comparing(presentAppendSizes), showsMessages: true,
+		RecordedTime: 25 * time.Second,
+		title:        "Append size on a slow disk", topic: "Append size", present: comparing(presentAppendSizes),
+		showsMessages: true,
 	},
 	{
 		ID: ChunkingID, Experiment: "chunking-short", Pointless: pointlessChunking,
 		RecordedTime: 7 * time.Second,
-		title:        "Messages above the size limit", present: presentChunking,
+		title:        "Messages above the size limit", topic: "Chunking", present: presentChunking,
 	},
 	{
 		ID: MessageLimitID, Experiment: "message-limit-short", Pointless: pointlessLimits,
-		RecordedTime: 44 * time.Second,
-		title:        "Message-size limit", present: comparing(presentLimits), showsMessages: true,
-		topic: "Size limit", scope: scopeOfLimit, name: nameLimit,
+		RecordedTime: 39 * time.Second,
+		title:        "Message-size limit", topic: "Size limit", present: comparing(presentLimits),
+		showsMessages: true,
 	},
 	{
 		ID: ChunkSizeID, Experiment: "chunk-size-short", Pointless: pointlessChunkSizes,
-		RecordedTime: 45 * time.Second,
-		title:        "Chunk size", present: comparing(presentChunkSizes),
-		topic: "Chunk size", scope: nameCodec, name: nameChunkSize,
+		RecordedTime: 65 * time.Second,
+		title:        "Chunk size", topic: "Chunk size", present: comparing(presentChunkSizes),
 	},
 	{
 		ID: MixedSizesID, Experiment: "mixed-sizes-short", Pointless: pointlessMixedSizes,
 		RecordedTime: 10 * time.Second,
-		title:        "Mixed value sizes", present: comparing(presentMixedSizes), showsMessages: true,
-		topic: "Mixed sizes", scope: func(_, _ *results.Variant) string { return "on a slow link" }, name: nameChunking,
+		title:        "Mixed value sizes", topic: "Mixed sizes", present: comparing(presentMixedSizes),
+		showsMessages: true,
 	},
 }
 
-// sections presents the part's run. The page adds a link to the run's own report.
+// sections presents the part's run. The page adds any chart and diagram, and a link to the run's own report.
 func (p Part) sections(r *report.Report) []doc.Section {
 	if p.present == nil {
-		sections := throughputSections(r)
-		sections[0].Blocks = append(presetCaveats(r), sections[0].Blocks...)
-		return sections
+		return throughputSections(r)
 	}
 	f := p.present(r)
 	blocks := []doc.Block{doc.Paragraph{Text: phrase.Join(" ", describeConditions(r), f.setup), Tone: doc.Soft}}
 	blocks = append(blocks, presetCaveats(r)...)
-	blocks = append(blocks, f.table)
-	if conclusion := phrase.Join(" ", f.advice, f.reason); conclusion != "" {
-		blocks = append(blocks, doc.Conclusions{{Text: conclusion}})
-	}
-	blocks = append(blocks, doc.Paragraph{Text: f.aside, Tone: doc.Soft})
+	blocks = append(blocks, f.results()...)
 	if p.showsMessages {
 		for _, diagram := range plot.SequenceDiagrams(r) {
 			blocks = append(blocks, doc.InFull(doc.Charts{diagram}))
 		}
 	}
 	return []doc.Section{{ID: p.ID, Title: heading(p.title, r), Blocks: append(blocks, doc.InFull(detailsLink(r)))}}
+}
+
+// results returns the tables and what follows from them. On the page, a chart stands beside them and replaces
+// their bars.
+func (f finding) results() []doc.Block {
+	var conclusions doc.Conclusions
+	if text := phrase.Join(" ", f.advice, f.reason); text != "" {
+		conclusions = doc.Conclusions{{Text: text}}
+	}
+	concluded := func(tables []doc.Table) []doc.Block {
+		return append(doc.Blocks(tables), conclusions, doc.Paragraph{Text: f.aside, Tone: doc.Soft})
+	}
+	if f.chart == nil {
+		return concluded(f.tables)
+	}
+	columns := doc.Columns{Wide: true, Blocks: []doc.Block{
+		doc.Section{Blocks: concluded(withoutBars(f.tables))}, doc.Charts{f.chart},
+	}}
+	return []doc.Block{doc.InBrief(concluded(f.tables)...), doc.InFull(columns)}
+}
+
+// summary returns the part's own line for the summary, or "" if its run does not support one.
+func (p Part) summary(r *report.Report) string {
+	if p.present == nil {
+		return summarizeCalls(r)
+	}
+	return p.present(r).summary
 }
 
 // presetCaveats says what became of the presets in one part. The header describes them.
@@ -130,20 +149,6 @@ func presetCaveats(r *report.Report) []doc.Block {
 		}
 	}
 	return blocks
-}
-
-// figure returns the part's chart under its advice, or nil if it has none.
-func (p Part) figure(r *report.Report) *chart.Chart {
-	if p.present == nil {
-		return nil
-	}
-	f := p.present(r)
-	if f.chart != nil {
-		f.chart.Title = heading(p.title, r)
-		f.chart.Takeaway = f.advice
-		f.chart.Caption = phrase.Join(" ", f.reason, describeConditions(r), f.setup)
-	}
-	return f.chart
 }
 
 // keepsOwnLoad is the reason to skip a part if the user has set one of the conditions on which it

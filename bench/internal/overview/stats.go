@@ -1,11 +1,14 @@
 package overview
 
 import (
+	"strings"
+
 	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/findings"
 	"raftlab/bench/internal/report/page"
+	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 )
 
@@ -17,29 +20,58 @@ func leadingStats(o *Overview) doc.Stats {
 	return nil
 }
 
-// loadStats shows the latency of the deploymentVariant and the throughput of the busiestVariant.
+// loadStats shows the latency of the deploymentVariant and the throughput of the busiestVariant. Each comes with
+// the other figure of its own load, because no load has both that latency and that throughput.
 func loadStats(r *report.Report) doc.Stats {
 	var list doc.Stats
 	if v := deploymentVariant(r); v != nil {
 		list = append(list, latencyStat(v))
 	}
 	if v := busiestVariant(r); v != nil {
-		throughput := findings.MetricStat(r, v, results.MetricThroughput)
-		throughput.Subject = describeRow(v)
-		list = append(list, throughput)
+		list = append(list, throughputStat(r, v))
 	}
 	return list
 }
 
-// latencyStat shows a variant's p50 and p99 as the overview's table has them.
 func latencyStat(v *answer.VariantSummary) doc.Stat {
-	isKnown := func(ms string) bool { return ms != doc.Missing && ms != "failed" }
-	stat := doc.Stat{Name: "Median latency (p50)", Subject: describeRow(v)}
-	if p50 := formatMilliseconds(v, results.MetricP50); isKnown(p50) {
-		stat.Value = p50 + " ms"
+	return doc.Stat{
+		Name:    "Median latency (p50)",
+		Value:   formatLatency(v, results.MetricP50),
+		Subject: listFigures("at "+value(v, results.MetricThroughput), namePercentile(v, results.MetricP99)),
+		Detail:  describeRow(v),
 	}
-	if p99 := formatMilliseconds(v, results.MetricP99); isKnown(p99) {
-		stat.Detail = "p99 " + p99 + " ms"
-	}
+}
+
+func throughputStat(r *report.Report, v *answer.VariantSummary) doc.Stat {
+	stat := findings.MetricStat(r, v, results.MetricThroughput)
+	stat.Subject = listFigures(namePercentile(v, results.MetricP50), namePercentile(v, results.MetricP99))
+	stat.Detail = describeRow(v)
 	return stat
+}
+
+// listFigures joins the figures that are not empty, so that a narrow page breaks the line only between them.
+func listFigures(figures ...string) string {
+	const noBreakSpace = "\u00a0"
+	var unbroken []string
+	for _, figure := range figures {
+		unbroken = append(unbroken, strings.ReplaceAll(figure, " ", noBreakSpace))
+	}
+	return phrase.Join(", ", unbroken...)
+}
+
+// formatLatency formats a percentile as the overview's table has it, with its unit. It returns "" if the table has
+// no number.
+func formatLatency(v *answer.VariantSummary, metric string) string {
+	if ms := formatMilliseconds(v, metric); ms != doc.Missing && ms != "failed" {
+		return ms + " ms"
+	}
+	return ""
+}
+
+// namePercentile is like formatLatency, but also names the percentile: "p99 15.70 ms".
+func namePercentile(v *answer.VariantSummary, metric string) string {
+	if latency := formatLatency(v, metric); latency != "" {
+		return results.MetricByKey(metric).Name + " " + latency
+	}
+	return ""
 }

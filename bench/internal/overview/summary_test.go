@@ -29,13 +29,13 @@ func disturb(run *results.Run, id string, factor, spread float64) *results.Run {
 }
 
 func TestSummaryFollowsTheAdvice(t *testing.T) {
-	batching := func(strategy string, opsPerS float64) *results.Run {
-		return simulateBatching(t, map[string]float64{strategy: opsPerS})
+	calls := func(gain float64) *results.Run {
+		return simulateThroughput(t, nil, func(c map[string]string) float64 {
+			return 10e3 * map[string]float64{"unary": 1, "batched": gain}[c["calls"]]
+		})
 	}
-	lingerAlwaysWins := simulateBuiltIn(t, "batching-short", nil, func(c map[string]string) float64 {
-		return 10e3 + map[string]float64{"linger": 5e3}[c["batching"]]
-	})
 	sizes := simulateBuiltIn(t, "chunk-size-short", nil, func(map[string]string) float64 { return 50 })
+	cliff := disturb(disturb(sizes, "v01", 0.5, 0), "v03", 0.7, 0)
 	lost, interrupted := simulateMixedSizes(t), simulateMixedSizes(t)
 	lost.Trials[0].Violations = []string{"key k1 was lost"}
 	interrupted.Complete = false
@@ -45,24 +45,32 @@ func TestSummaryFollowsTheAdvice(t *testing.T) {
 		run  *results.Run
 		want string
 	}{
-		{BatchingID, batching("none", 6e3), `Keep batching=greedy; .* lowers throughput by 50% with 2 clients`},
+		{ThroughputID, calls(4), `With 256 clients, client-side batching .* has 4\.0x the throughput of unary RPCs\.`},
+		{ThroughputID, calls(1), `client-side batching .* and unary RPCs are equivalent within \d%\.`},
+		{ThroughputID, disturb(calls(1), "v07", 1, 1.2), `Inconclusive: this run cannot rank client-side batching`},
+		{BatchingID, simulateBatching(t, map[string]float64{"none": 6e3}), `Keep batching=greedy`},
+		{BatchingID, simulateBatching(t, map[string]float64{"linger": 15e3}), `Trade-off: .*64 clients.*2 clients`},
 		{
-			BatchingID, batching("linger", 15e3),
-			`There is a trade-off: batching=linger linger=1ms raises throughput by \d+% with 64 clients, but lowers .* with 2`,
+			AppendSizeID, simulateAppendSizes(t),
+			`pipeline the appends\. From 128 entries to 1, throughput falls by 3\d%, or by 99% without pipelining ` +
+				`\(simulated\)\.`,
 		},
-		{BatchingID, batching("none", 3e3), `Keep batching=greedy; batching=none lowers throughput by \d+% with 64`},
-		{BatchingID, lingerAlwaysWins, `Use batching=linger linger=1ms; it raises throughput by \d+%`},
-		{BatchingID, batching("adaptive", 15e3), `trade-off, in which batching=adaptive raises .* with 64 clients`},
-		{BatchingID, disturb(batching("none", 6e3), "v03", 1, 0.8), `Avoid batching=linger linger=1ms; it lowers`},
-		{ChunkSizeID, sizes, `With codec=proto, keep 1MiB; \w+ raises throughput by only \d%`},
-		{ChunkSizeID, disturb(sizes, "v02", 1, 0.8), `Chunk size\S* ?Inconclusive: the confidence intervals`},
-		{ChunkSizeID, disturb(disturb(sizes, "v02", 1, 0.8), "v03", 0.4, 0), `avoid 64KiB; it lowers throughput by \d+%`},
+		{ChunkingID, simulateChunking(t), `Keep chunking=fragment\. Unsplit appends can stall .* \(simulated\)\.`},
+		{
+			ChunkingID, simulateBuiltIn(t, "chunking-short", nil, func(map[string]string) float64 { return 1000 }),
+			`Keep chunking=fragment \(simulated\)\.`,
+		},
 		{
 			MessageLimitID, simulateLimits(t, 0.02),
-			`With the stream, 32KiB instead of 4MiB changes throughput by at most \d%\. ` +
-				`With one RPC per chunk, 32KiB instead of 4MiB lowers throughput by 96%\. ` +
-				`Under a limit of 4MiB, keep the stream; one RPC per chunk lowers throughput by \d\d%\.`,
+			`Stream the chunks\. From a limit of 4MiB to 32KiB, throughput falls by at most \d%, or by 96% with unary ` +
+				`RPCs \(simulated\)\.`,
 		},
+		{ChunkSizeID, cliff, `codec=proto, 32KiB, 256KiB and 1MiB were fastest; avoid 4KiB \(-\d+%\) and 64KiB \(-\d+%\)\.`},
+		{ChunkSizeID, disturb(cliff, "v02", 1, 0.8), `32KiB, 256KiB and 1MiB were fastest`},
+		{ChunkSizeID, disturb(sizes, "v02", 2, 0), `32KiB was fastest; avoid 4KiB, 64KiB, 256KiB and 1MiB\.`},
+		{ChunkSizeID, disturb(disturb(sizes, "v03", 0.85, 0), "v02", 0.7, 1.8), `32KiB, 256KiB and 1MiB cannot be ruled out`},
+		{ChunkSizeID, disturb(sizes, "v02", 1, 0.8), `Chunk size\S* ?Inconclusive`},
+		{MixedSizesID, simulateMixedSizes(t), `It lowers the p99 latency of small puts by 75% \(simulated\)\.`},
 		{MixedSizesID, runtest.FailVariant(simulateMixedSizes(t), "v02", "node 1 has exited"), `No advice: .* failed`},
 		{MixedSizesID, lost, `No advice: the run found a consistency violation`},
 		{MixedSizesID, interrupted, `No advice: the run is incomplete`},
