@@ -123,7 +123,7 @@ func TestOverviewSkipsPointlessParts(t *testing.T) {
 		"chunking=paced":         "^chunking: .*;mixed-sizes: chunking=paced leaves no strategies to compare;$",
 		"op=get":                 "^batching: .*;chunk-size: op=get replicates no values;mixed-sizes: ",
 		"rate=100":               "^batching: .*;chunk-size: rate=100 fixes the throughput",
-		"nodes=1":                "^append-size: nodes=1 .*;chunking: .*;message-limit: .*;chunk-size: nodes=1 ",
+		"nodes=1":                "^append-size: .* followers.*;chunking: .*;message-limit: .*;chunk-size: nodes=1 ",
 	} {
 		_, plan, err := planOverviewWith(t, settings)
 		require.NoError(t, err, settings)

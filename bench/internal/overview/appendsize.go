@@ -21,12 +21,8 @@ var (
 
 // pointlessAppendSizes implements [Part.Pointless].
 func pointlessAppendSizes(m *experiment.Matrix) string {
-	v := &m.Variants[0]
-	switch storage := param.Storage.With(v.Settings.Node.Storage); {
-	case storage != param.StorageWAL:
+	if storage := param.Storage.With(m.Variants[0].Settings.Node.Storage); storage != param.StorageWAL {
 		return storage.Flag() + " has no disk to wait for"
-	case v.Settings.Cluster.Nodes == 1:
-		return "nodes=1 has no follower to send appends to"
 	}
 	// The sizes of the appends are chosen for these entries, these clients, and a disk that they wait for.
 	return keepsOwnLoad(m, "batching", "op", "workload", "clients", "rate", "think-time", "key-size", "value-size",
