@@ -78,17 +78,36 @@ func (c comparison) recommendsDefault() bool {
 	return c.baseline.Variant.Baseline && c.result.Recommends(c.baseline.Variant.ID)
 }
 
-// advice says which variants to use and to avoid, or why that is unknown. It is the conclusion of the
-// run's own report without the figures that the table has.
+// advice returns the conclusion of the run's own report. Of its remarks, it has only those on settings that the
+// load did not exercise, because the part shows the other comparisons.
 func (c comparison) advice() string {
-	switch c.result.Kind {
-	case answer.UseGood, answer.KeepBaseline, answer.AvoidLosers:
-		return findings.Conclude(c.Report, c.result)
-	case answer.Inconclusive:
-		return "Inconclusive: " + advice.WhyUndecided(c.Report, c.result) + "."
-	default:
-		return phrase.Join(" ", findings.Conclude(c.Report, c.result), strings.Join(advice.ExplainUnexercised(c.Report, c.result), " "))
+	unexercised := strings.Join(advice.ExplainUnexercised(c.Report, c.result), " ")
+	return phrase.Join(" ", findings.Conclude(c.Report, c.result), unexercised)
+}
+
+// declared returns the declared pair whose variants have the given value of a setting, or nil.
+func (c comparison) declared(f param.Field) *answer.Comparison {
+	for i := range c.result.Declared {
+		if pair := &c.result.Declared[i]; c.Run.Variant(pair.Variant).Has(f) {
+			return pair
+		}
 	}
+	return nil
+}
+
+// describeDecrease says by how much a comparison lowers its metric: "95%", "at least 95%" or "at most 1%". It
+// returns "" if that is unknown, if the metric rises, or if pair is nil.
+func describeDecrease(pair *answer.Comparison) string {
+	if pair == nil {
+		return ""
+	}
+	switch {
+	case pair.Ratio.Equivalent():
+		return "at most " + phrase.MaxDeviation(pair.Ratio)
+	case !pair.Significant() || pair.Ratio.Center > 1:
+		return ""
+	}
+	return phrase.Magnitude(pair)
 }
 
 // tableColumn is a metric under a heading.
@@ -104,14 +123,15 @@ func (c comparison) latency() tableColumn {
 	return tableColumn{heading: "p99", metric: results.MetricP99}
 }
 
-// table has a row for each variant, with its primary metric, a bar, its change, and some further metrics.
+// table has a row for each variant, with its primary metric, a bar, its change, the advice, and some further
+// metrics.
 func (c comparison) table(
 	subject string, label func(*answer.VariantSummary) string, primary string, others ...tableColumn,
 ) doc.Table {
 	const barWidth = 12 // in characters
 	t := doc.Table{Columns: slices.Concat(
 		doc.TextColumns(subject), doc.NumberColumns(primary), doc.TextColumns(""),
-		doc.NumberColumns("change", phrase.CILabel),
+		doc.NumberColumns("change", phrase.CILabel), doc.TextColumns(tables.AdviceHeading),
 	)}
 	for _, other := range others {
 		t.Columns = append(t.Columns, doc.NumberColumns(other.heading)...)
@@ -121,19 +141,30 @@ func (c comparison) table(
 	}
 	for _, v := range c.variants {
 		change, interval := c.changeCells(v)
-		row := []string{label(v), cell(v, c.result.Metric), doc.Bar(c.length(v), c.maxLength(), barWidth), change, interval}
+		bar := doc.Bar(c.length(v), c.maxLength(), barWidth)
+		row := []string{label(v), cell(v, c.result.Metric), bar, change, interval, tables.AdviceCell(c.Report, v).Text}
 		for _, other := range others {
 			row = append(row, cell(v, other.metric))
 		}
 		t.AddRow(row...)
 	}
+	t.DropEmptyColumns()
 	return t
 }
 
+// withoutBars returns copies of some results of [comparison.table] that lack the bars, whose column has no heading.
+func withoutBars(tables []doc.Table) []doc.Table {
+	var bare []doc.Table
+	for _, t := range tables {
+		bare = append(bare, t.Without(slices.Index(t.Headings(), "")))
+	}
+	return bare
+}
+
 // bars draws the primary metric of each variant. Those to avoid have another color, and say so.
-func (c comparison) bars(axis string, label func(*answer.VariantSummary) string) *chart.Chart {
+func (c comparison) bars(title, axis string, label func(*answer.VariantSummary) string) *chart.Chart {
 	metric := results.MetricByKey(c.result.Metric)
-	plot := &chart.Chart{X: chart.Linear(c.maxLength()).Labeled(axis, phrase.Formatter(metric))}
+	plot := &chart.Chart{Title: title, X: chart.Linear(c.maxLength()).Labeled(axis, phrase.Formatter(metric))}
 	for _, v := range c.variants {
 		text := value(v, metric.Key)
 		style := chart.Fill(0)
@@ -147,6 +178,37 @@ func (c comparison) bars(axis string, label func(*answer.VariantSummary) string)
 			Segments: []chart.Segment{{Tooltip: text, Style: style, Length: c.length(v)}},
 		})
 	}
+	return plot
+}
+
+// lines draws the primary metric against a setting, whose values are named by tick. Variants that have the same
+// name are on one line. It returns nil unless at least two values of the setting have a result.
+func (c comparison) lines(title, setting string, name, tick func(*results.Variant) string) *chart.Chart {
+	metric := results.MetricByKey(c.result.Metric)
+	position := func(v *answer.VariantSummary) float64 { return v.Variant.Field(setting).Mean() }
+	ascending := slices.SortedStableFunc(slices.Values(c.variants), func(v, w *answer.VariantSummary) int {
+		return cmp.Compare(position(v), position(w))
+	})
+	var lines []chart.Series
+	var ticks []chart.Tick
+	for _, v := range ascending {
+		ticks = append(ticks, chart.Tick{Value: position(v), Label: tick(&v.Variant)})
+		lines = chart.AddPoint(lines, name(&v.Variant), chart.Point{
+			X:       position(v),
+			Y:       v.Metrics[metric.Key],
+			Tooltip: v.Variant.Field(setting).Flag() + ": " + value(v, metric.Key),
+		})
+	}
+	if ticks = slices.Compact(ticks); len(ticks) < 2 {
+		return nil
+	}
+	plot := &chart.Chart{
+		Title: title,
+		X:     chart.Exact(ticks[0].Value, ticks[len(ticks)-1].Value, true, ticks),
+		Y:     chart.Linear(chart.Highest(lines...)).Labeled(metric.Quantity+" ("+metric.Name+")", phrase.Formatter(metric)),
+	}
+	plot.X.Title = setting
+	plot.AddSeries(lines...)
 	return plot
 }
 
@@ -176,29 +238,32 @@ func value(v *answer.VariantSummary, metric string) string {
 	return phrase.WithUnit(results.MetricByKey(metric), v.Metrics[metric])
 }
 
-// nameWithDefault names a variant by its settings, and marks the baseline as the default.
+// nameWithDefault names a variant by its values, below a heading that names the setting. It marks the baseline as
+// the default.
 func nameWithDefault(v *answer.VariantSummary) string {
 	if v.Variant.Baseline {
-		return v.KeyInGroup.Flags() + " (default)"
+		return v.KeyInGroup.Values() + " (default)"
 	}
-	return v.KeyInGroup.Flags()
+	return v.KeyInGroup.Values()
 }
 
 // changeCells returns a variant's change against the baseline, or the verdict if the change is not
-// significant, and its confidence interval.
+// significant, and its confidence interval if that adds anything.
 func (c comparison) changeCells(v *answer.VariantSummary) (change, interval string) {
 	if v == c.baseline {
-		return "", "baseline"
+		return "baseline", ""
 	}
 	comparison := c.ComparisonOf(v.Variant.ID).OrBestCase()
 	switch ratio := comparison.Ratio; {
 	case comparison.IsBound:
 		return phrase.Delta(ratio), phrase.Bound(comparison)
-	case ratio.Significant():
-		return phrase.Delta(ratio), phrase.DeltaBounds(ratio)
 	case ratio.N > 0 && !ratio.HasInterval():
-		return phrase.Tentative(ratio), doc.Missing
+		return phrase.Tentative(ratio), ""
+	case ratio.Equivalent() && !ratio.Significant():
+		return phrase.Equivalence(ratio), ""
+	case !ratio.Significant():
+		return phrase.Verdict(ratio), phrase.DeltaBounds(ratio)
 	default:
-		return phrase.Verdict(ratio), cmp.Or(phrase.DeltaBounds(ratio), doc.Missing)
+		return phrase.Delta(ratio), phrase.DeltaBounds(ratio)
 	}
 }

@@ -21,9 +21,11 @@ import (
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/judge"
 	"raftlab/bench/internal/lab"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/recording"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/export"
+	"raftlab/bench/internal/report/findings"
 	"raftlab/bench/internal/report/page"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/report/plot"
@@ -33,6 +35,7 @@ import (
 	"raftlab/bench/internal/study/compare"
 	"raftlab/bench/internal/testsupport/labtest"
 	"raftlab/bench/internal/testsupport/runtest"
+	"raftlab/bench/internal/xslices"
 )
 
 // Every output of a run has the same pair and the same verdict. The law takes the answer from results.json,
@@ -218,19 +221,21 @@ func (o *outputs) checkAnswer(t *testing.T) {
 }
 
 var (
-	useClause   = regexp.MustCompile(`(?:^|loads: )(?:Use|Keep) ([^;.]+)`)
-	avoidClause = regexp.MustCompile(`(?:; a|A)void ([^;.]+)`)
-	separator   = regexp.MustCompile(`, | or | and `)
-	pairClause  = regexp.MustCompile(`[Cc]ompared with ([^,]+), ([^,]+?) (?:raises|lowers|changes|is) `)
+	useClause   = regexp.MustCompile(`(?:^|loads: )(?:Use|Keep) ([^;.:]+)`)
+	avoidClause = regexp.MustCompile(`(?:; a|A)void ([^;.(]*[^;.( ])`)
+	separator   = regexp.MustCompile(`, | or `)
 )
 
-// isNamed reports whether a name in a sentence stands for a variant. It may lack the name of a setting.
+// isNamed reports whether a name in a sentence can stand for a variant. It may lack settings and their names.
 func (o *outputs) isNamed(id, name string) bool {
-	full := o.report.Variant(id).KeyInGroup.Flags()
-	return full == name || !strings.Contains(name, "=") && strings.HasSuffix(full, "="+name)
+	key := o.report.Variant(id).KeyInGroup
+	isPart := func(word string) bool {
+		return slices.ContainsFunc(key, func(f param.Field) bool { return word == f.Flag() || word == f.FlagValue() })
+	}
+	return name == answer.TheBaseline && id == o.report.ResultOf(id).Baseline || xslices.All(strings.Fields(name), isPart)
 }
 
-// checkConclusions checks the advice and the pair of each sentence.
+// checkConclusions checks the choice and the figure of each conclusion.
 func (o *outputs) checkConclusions(t *testing.T) {
 	t.Helper()
 	for i, result := range o.stated() {
@@ -242,35 +247,34 @@ func (o *outputs) checkConclusions(t *testing.T) {
 			assert.Contains(t, o.terminal, text)
 		}
 
-		for advice, clause := range map[answer.Advice]*regexp.Regexp{answer.Use: useClause, answer.Avoid: avoidClause} {
-			rows := result.With(advice)
-			match := clause.FindStringSubmatch(text)
-			require.Equal(t, len(rows) > 0, match != nil, "%s in %q", advice, text)
-			if match == nil || strings.Contains(match[1], " other variant") {
-				continue
-			}
-			names := separator.Split(match[1], -1)
-			assert.Len(t, names, len(rows), text)
-			for _, row := range rows {
-				assert.True(t, slices.ContainsFunc(names, func(name string) bool { return o.isNamed(row.Variant, name) }), text)
+		good := result.With(answer.Use)
+		require.Equal(t, len(good) > 0, useClause.MatchString(text), text)
+		require.Equal(t, result.Kind == answer.AvoidLosers, avoidClause.MatchString(text), text)
+		named := 0
+		if match := useClause.FindStringSubmatch(text); match != nil {
+			for _, name := range separator.Split(match[1], -1) {
+				assert.True(t, o.isNamed(good[named].Variant, name), "%s in %q", name, text)
+				named++
 			}
 		}
-
-		pair := result.Pair
-		if pair == nil || !pair.HasEvidence() {
-			continue
+		if match := avoidClause.FindStringSubmatch(text); match != nil {
+			isLoser := func(row answer.Row) bool { return o.isNamed(row.Variant, match[1]) }
+			assert.True(t, slices.ContainsFunc(result.With(answer.Avoid), isLoser), text)
 		}
-		assert.Contains(t, text, o.figureOf(pair), "the figure of the pair")
-		matches := pairClause.FindAllStringSubmatch(text, -1)
-		if result.Kind != answer.TradeOff { // which leads with the sides of the trade-off
-			require.NotEmpty(t, matches, text)
-			assert.True(t, o.isNamed(pair.Baseline, matches[0][1]) && o.isNamed(pair.Variant, matches[0][2]),
-				"%q should begin with %s against %s", text, pair.Variant, pair.Baseline)
+		if pair := result.Pair; pair != nil && pair.Matters() && (named == len(good) || result.IsPaired(result.Best)) {
+			assert.True(t, quotes(text, pair) || quotes(text, new(pair.Inverse(""))), "%q lacks %+v", text, pair.Ratio)
 		}
 	}
 }
 
-// figureOf returns what a sentence or a table must say of a comparison that has evidence.
+// quotes reports whether a text has the size of a significant change, with the right direction.
+func quotes(text string, c *answer.Comparison) bool {
+	relation, _ := phrase.Relation(c)
+	return slices.ContainsFunc([]string{relation, "(" + phrase.Delta(c.Ratio), "has " + phrase.Magnitude(c)},
+		func(figure string) bool { return strings.Contains(text, figure) })
+}
+
+// figureOf returns what a table must say of a comparison that has evidence.
 func (*outputs) figureOf(c *answer.Comparison) string {
 	if c.Significant() {
 		return phrase.Delta(c.Ratio)
@@ -281,7 +285,7 @@ func (*outputs) figureOf(c *answer.Comparison) string {
 	return "inconclusive"
 }
 
-// checkTables checks the change in each row, in the terminal and on the page.
+// checkTables checks the change and the advice in each row, in the terminal and on the page.
 func (o *outputs) checkTables(t *testing.T) {
 	t.Helper()
 	good := 0
@@ -291,11 +295,15 @@ func (o *outputs) checkTables(t *testing.T) {
 			if !c.Ratio.HasInterval() {
 				continue
 			}
-			cell := o.figureOf(&c) + " " + phrase.DeltaBounds(c.Ratio)
+			cell := phrase.Join(" ", o.figureOf(&c), phrase.DeltaBounds(c.Ratio))
+			if advice := result.Row(c.Variant).Advice; advice == answer.Use || advice == answer.Avoid {
+				cell += " " + string(advice)
+			}
 			assert.Contains(t, o.terminal, cell, c.Variant)
 			_, row, _ := strings.Cut(o.page, `id="`+c.Variant+`"`)
 			row, _, _ = strings.Cut(row, "</tr>")
-			assert.Contains(t, unwrapped(html.UnescapeString(markup.ReplaceAllString(row, " "))), cell, c.Variant)
+			row = unwrapped(html.UnescapeString(markup.ReplaceAllString(row, " ")))
+			assert.Contains(t, strings.Replace(row, " advice ", " ", 1), cell, c.Variant) // a phone labels each cell
 		}
 	}
 	assert.Equal(t, good, strings.Count(o.page, `<tr class="best"`))
@@ -372,7 +380,7 @@ func (o *outputs) checkDiagramAndProfiles(t *testing.T) {
 
 // ownWords holds the advice that parts give in their own words, and what that claims about a variant.
 var ownWords = map[string]func(*results.Variant, answer.Advice) bool{
-	"Keep the default's large, pipelined appends": func(v *results.Variant, advice answer.Advice) bool {
+	"Keep the appends pipelined": func(v *results.Variant, advice answer.Advice) bool {
 		return !v.Baseline || advice == answer.Use
 	},
 	"Send the chunks on a stream": func(v *results.Variant, advice answer.Advice) bool {
@@ -411,31 +419,29 @@ func (o *outputs) checkOverview(t *testing.T, id string) {
 	}
 
 	line := overview.summarize(part)
-	if part.topic == "" || len(o.report.Findings.Failures) > 0 {
-		return
-	}
 	assert.Contains(t, text, line)
-	result := judge.Combine(o.report.Run, loads)
-	if result.Kind == answer.Inconclusive {
-		assert.Contains(t, line, "Inconclusive")
+	if len(o.report.Findings.Failures) > 0 {
+		assert.Contains(t, line, "No advice")
 		return
 	}
-	pair := result.Pair
-	names := summaryLine{Report: o.report, part: part}
-	variant := regexp.QuoteMeta(names.name(pair.Variant, pair.Baseline))
-	baseline := regexp.QuoteMeta(names.name(pair.Baseline, pair.Variant))
-	claim := line[strings.LastIndex(line[:len(line)-1], ". ")+1:]
-	assert.Regexp(t, variant, claim)
-	if pair.Significant() && pair.Ratio.Center < 2 {
-		assert.Contains(t, claim, " "+strings.TrimLeft(humanize.Delta(pair.Ratio.Center), "+-"))
+	result := judge.Combine(o.report.Run, loads)
+	assert.Equal(t, results.SimulationOf(o.report.Run).IsTotal(), strings.HasSuffix(line, " (simulated)."), line)
+	switch {
+	case part.summary(o.report) == "":
+		assert.Contains(t, line, strings.TrimSuffix(findings.Conclude(o.report, result), "."))
+	case id == ChunkSizeID:
+		kept, rejected, _ := strings.Cut(line, "; avoid")
+		for _, row := range result.Rows {
+			size := " " + o.report.Run.Variant(row.Variant).ValueOf("chunk-size")
+			assert.Equal(t, row.Advice != answer.Avoid, strings.Contains(kept, size), line)
+			assert.Equal(t, row.Advice == answer.Avoid, strings.Contains(rejected, size), line)
+		}
+	default:
+		assert.False(t, result.Kind == answer.Inconclusive || result.Kind == answer.AvoidLosers, line)
+		for _, pair := range result.Declared {
+			if pair.Matters() {
+				assert.Contains(t, line, " "+strings.TrimPrefix(humanize.Delta(pair.Ratio.Center), "-"))
+			}
+		}
 	}
-	says := func(verb, name string) bool {
-		return regexp.MustCompile(`(?i)\b` + verb + " " + name + "[;.]").MatchString(claim)
-	}
-	adviceOn := func(id string) answer.Advice { return result.RowLike(o.report.Run, id).Advice }
-	assert.Equal(t, result.Kind == answer.TradeOff, strings.Contains(claim, "trade-off"), claim)
-	assert.Equal(t, len(result.With(answer.Use)) > 0, says("keep", baseline) || says("use", variant), claim)
-	assert.True(t, !says("keep", baseline) || adviceOn(pair.Baseline) == answer.Use, claim)
-	assert.True(t, !says("use", variant) || adviceOn(pair.Variant) == answer.Use, claim)
-	assert.True(t, !says("avoid", variant) || adviceOn(pair.Variant) == answer.Avoid, claim)
 }

@@ -110,14 +110,10 @@ func (w *writer) rank(unbeaten []string) string {
 	switch {
 	case w.result.Loads > 0, !xslices.All(unbeaten, isAhead):
 		return "cannot be ranked"
-	case isThroughput(metric.Key), results.IsLatency(metric.Key):
+	case results.IsThroughput(metric.Key), results.IsLatency(metric.Key):
 		return "were fastest"
 	}
 	return "were best"
-}
-
-func isThroughput(metric string) bool {
-	return metric == results.MetricThroughput || metric == results.MetricBytesPerSecond
 }
 
 // StateInconclusive says why a result supports no advice, and gives what its deciding pair has shown.

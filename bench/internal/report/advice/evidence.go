@@ -93,24 +93,23 @@ func (w *writer) predicate(c *answer.Comparison, rival string) string {
 // change formats a significant comparison for an aside: "-31%", or "2.0x p99 latency" unless it is by throughput.
 func (w *writer) change(c *answer.Comparison) string {
 	text := phrase.Delta(c.Ratio)
-	if !isThroughput(c.Metric) {
+	if !results.IsThroughput(c.Metric) {
 		text += " " + quantityOf(c)
 	}
-	return phrase.Join(" ", text, phrase.Bound(c)) + LoadOf(w.Report, w.result, c)
+	return phrase.Join(" with ", phrase.Join(" ", text, phrase.Bound(c)), w.loadOf(c))
 }
 
 // withLoad appends the load of a comparison to a text, if the result combines several.
 func (w *writer) withLoad(text string, c *answer.Comparison) string {
-	return phrase.Aside(text, strings.TrimPrefix(LoadOf(w.Report, w.result, c), " with "))
+	return phrase.Aside(text, w.loadOf(c))
 }
 
-// LoadOf names the load of a comparison, as in " with 2 clients". It returns "" unless the result combines
-// several loads.
-func LoadOf(r *report.Report, result *answer.Result, c *answer.Comparison) string {
-	if result.Loads == 0 {
+// loadOf names the load of a comparison, such as "2 clients". It returns "" unless the result combines several.
+func (w *writer) loadOf(c *answer.Comparison) string {
+	if w.result.Loads == 0 {
 		return ""
 	}
-	return " with " + r.Heading(r.ResultOf(c.Variant))
+	return w.Heading(w.ResultOf(c.Variant))
 }
 
 // values gives the primary metric of the baseline and of some other variants, each with its change: "throughput
@@ -145,7 +144,7 @@ func changeOrVerdict(c *answer.Comparison) string {
 // Describe states a result whose variants are no alternatives: its deciding pair, or else the value of each.
 func Describe(r *report.Report, result *answer.Result) string {
 	if hasFigure(result.Pair) {
-		return StateComparison(r, result, result.Pair)
+		return stateComparison(r, result, result.Pair)
 	}
 	working := xslices.Filter(result.Variants(), func(id string) bool { return result.Row(id).Advice != answer.Failed })
 	return phrase.Capitalize(newWriter(r, result).values(working)) + "."
@@ -161,22 +160,22 @@ func NameEach(r *report.Report, ids ...string) []string {
 	return names
 }
 
-// StateComparison words a comparison of two variants of a result as a sentence of its own. It returns "" if c is
+// stateComparison words a comparison of two variants of a result as a sentence of its own. It returns "" if c is
 // nil or has no ratio.
-func StateComparison(r *report.Report, result *answer.Result, c *answer.Comparison) string {
-	if !hasFigure(c) {
-		return ""
-	}
-	w := writer{Report: r, namer: newNamerAmong(r, []string{c.Variant, c.Baseline}), result: result}
-	return w.figure(c)
+func stateComparison(r *report.Report, result *answer.Result, c *answer.Comparison) string {
+	return newWriter(r, result).figure(c)
 }
 
-// StateDeclared words the comparisons that the design of a result declares, except for its deciding pair.
-func StateDeclared(r *report.Report, result *answer.Result) []string {
+// StateFurtherPairs words the comparisons of a result that its conclusion does not quote, although they matter:
+// those that its design declares, and the deciding pair if the conclusion is about another trade-off.
+func StateFurtherPairs(r *report.Report, result *answer.Result) []string {
 	var sentences []string
+	if row := result.MainTradeOff(); result.Kind == answer.TradeOff && row != nil && !result.IsPair(row.Gain) {
+		sentences = append(sentences, stateComparison(r, result, result.Pair))
+	}
 	for _, c := range result.Declared {
 		if !result.IsPair(&c) {
-			sentences = append(sentences, StateComparison(r, result, &c))
+			sentences = append(sentences, stateComparison(r, result, &c))
 		}
 	}
 	return sentences
@@ -194,7 +193,7 @@ func StateHiddenDifference(r *report.Report, result *answer.Result) string {
 			loser = c.Baseline
 		}
 		if !result.Avoids(loser) && !result.Avoids(c.Variant) {
-			return StateComparison(r, result, &c)
+			return stateComparison(r, result, &c)
 		}
 	}
 	return ""

@@ -63,6 +63,9 @@ func (n *namer) name(id string) string {
 	if slices.Equal(key, n.reference) {
 		own = xslices.Filter(key, func(f param.Field) bool { return f.Name == n.subject }) // it is named again
 	}
+	if len(own) == 2 && own[0].Value == own[1].Name { // linger=1ms says as much as batching=linger linger=1ms
+		own = own[1:]
+	}
 	switch {
 	case len(own) == 1 && n.canOmitSetting(own[0]):
 		return param.Key(own).Values()

@@ -50,7 +50,7 @@ func qualify(r *report.Report, result *answer.Result, text string) doc.Conclusio
 	}
 	sentences = xslices.Without(slices.Concat(
 		sentences,
-		advice.StateDeclared(r, result),
+		advice.StateFurtherPairs(r, result),
 		[]string{advice.StateHiddenDifference(r, result)},
 		advice.ExplainUnexercised(r, result),
 		[]string{advice.ExplainSnapshots(r, *result)},

@@ -97,6 +97,11 @@ func TestPathOfAPutRunsThroughTheFasterFollower(t *testing.T) {
 	assert.Contains(t, steps, "10ms fsync on node 2", "five nodes need two followers")
 	assert.Len(t, marked, 7)
 
+	s.Settings = map[string]string{"nodes": "2"}
+	steps, marked = s.draw()
+	assert.Contains(t, steps, "10ms fsync on node 2", "node 3 is a learner, whose acknowledgment does not count")
+	assert.Len(t, marked, 4)
+
 	s.Recording.Requests[0].Index = 0
 	steps, marked = s.draw()
 	assert.Empty(t, slices.Concat(steps, marked), "nothing links the put")

@@ -1,8 +1,10 @@
 package sequence
 
 import (
+	"cmp"
 	"slices"
 
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/recording"
 	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/xslices"
@@ -15,6 +17,7 @@ type replication struct {
 	during  []recording.Message // see messagesDuring
 	entries recording.IndexRange
 	leader  uint64
+	voters  uint64 // nodes with higher IDs have joined as learners
 	// acks has the acknowledgments that the leader waited for, in the order of their arrival.
 	acks []recording.Message
 }
@@ -24,6 +27,7 @@ func writePath(v Variant, request recording.Request) path {
 	rec := v.Recording
 	r := &replication{rec: rec, request: request, during: messagesDuring(rec, request)}
 	r.entries = r.findEntries()
+	r.voters = cmp.Or(uint64(max(0, param.Nodes.Of(v.Settings))), uint64(len(rec.Nodes)))
 	if !r.findQuorum() {
 		return path{}
 	}
@@ -63,12 +67,12 @@ func (r *replication) findEntries() recording.IndexRange {
 
 // findQuorum sets the leader and its acknowledgments. It reports whether the recording has them.
 func (r *replication) findQuorum() bool {
-	if len(r.rec.Nodes) == 1 {
-		r.leader = r.rec.Nodes[0]
+	if r.voters == 1 {
+		r.leader = slices.Min(r.rec.Nodes)
 		return true
 	}
 	acks := xslices.Filter(r.during, func(m recording.Message) bool {
-		return hasArrived(m) && m.Acknowledged >= r.request.Index
+		return hasArrived(m) && m.From <= r.voters && m.Acknowledged >= r.request.Index
 	})
 	if len(acks) == 0 {
 		return false
@@ -76,7 +80,7 @@ func (r *replication) findQuorum() bool {
 	sortByArrival(acks)
 	r.leader = acks[len(acks)-1].To // an earlier leader may have had another entry at the same index
 
-	needed := len(r.rec.Nodes) / 2 // a majority with the leader, which applies nothing before its own fsync
+	needed := int(r.voters / 2) // a majority with the leader, which applies nothing before its own fsync
 	seen := map[uint64]bool{}
 	for _, ack := range acks {
 		if ack.To == r.leader && !seen[ack.From] && len(r.acks) < needed {
