@@ -65,14 +65,14 @@ func TestMixedLoad(t *testing.T) {
 			truth: groundTruth{PutDelay: newBuild},
 			args:  rare + builds + "--max-regression 10%",
 			code:  3,
-			want:  `=> REGRESSION: .*build=new raises mean put latency \([\d.]+x`,
+			want:  `=> REGRESSION: build=new raises mean put latency [\d.]+x`,
 		},
 		{
 			name:  "a gate on latency",
 			truth: groundTruth{PutDelay: newBuild},
 			args:  rare + builds + "--metric p99 --max-regression 50%",
 			code:  3,
-			want:  `=> REGRESSION: .*build=new raises put p99 latency \([\d.]+x`,
+			want:  `=> REGRESSION: build=new raises put p99 latency [\d.]+x`,
 		},
 		{
 			name: "a gate of identical builds",
