@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/answer/stage"
-	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/warning"
 	"raftlab/bench/internal/stats"
 	"raftlab/bench/internal/xslices"
@@ -224,14 +223,4 @@ type Unexercised struct {
 	IsLargeEnough bool `json:"large_enough,omitempty"`
 	// IsTooSmall reports that every write exceeds these values of a [results.ByteLimit].
 	IsTooSmall bool `json:"too_small,omitempty"`
-}
-
-// RowLike is like [Result.Row], but also finds the row of a combined result for a variant of any of its loads.
-func (r *Result) RowLike(run *results.Run, id string) *Row {
-	for i := range r.Rows {
-		if row := &r.Rows[i]; row.Variant == id || r.Loads > 0 && run.IsSameChoice(row.Variant, id) {
-			return row
-		}
-	}
-	return &Row{Variant: id}
 }

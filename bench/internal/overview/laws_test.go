@@ -209,7 +209,7 @@ func (o *outputs) checkAnswer(t *testing.T) {
 	}
 	for _, result := range o.results {
 		for _, row := range result.Rows {
-			switch overall := o.overall.RowLike(o.report.Run, row.Variant); {
+			switch overall := o.overallRow(row.Variant); {
 			case result.Kind == answer.NoData:
 			case overall.Advice == answer.Use:
 				assert.Equal(t, answer.Use, row.Advice, "%s must be good under every load", row.Variant)
@@ -265,6 +265,16 @@ func (o *outputs) checkConclusions(t *testing.T) {
 			assert.True(t, quotes(text, pair) || quotes(text, new(pair.Inverse(""))), "%q lacks %+v", text, pair.Ratio)
 		}
 	}
+}
+
+// overallRow returns the row of the combined result for a variant of any of its loads.
+func (o *outputs) overallRow(id string) answer.Row {
+	for _, row := range o.overall.Rows {
+		if row.Variant == id || o.overall.Loads > 0 && o.report.Run.IsSameChoice(row.Variant, id) {
+			return row
+		}
+	}
+	return answer.Row{Variant: id}
 }
 
 // quotes reports whether a text has the size of a significant change, with the right direction.
