@@ -260,7 +260,7 @@ func (c comparison) changeCells(v *answer.VariantSummary) (change, interval stri
 	case ratio.N > 0 && !ratio.HasInterval():
 		return phrase.Tentative(ratio), ""
 	case ratio.Equivalent() && !ratio.Significant():
-		return phrase.Equivalence(ratio), ""
+		return "equivalent", "within " + phrase.MaxDeviation(ratio) // one cell would widen the table by a column
 	case !ratio.Significant():
 		return phrase.Verdict(ratio), phrase.DeltaBounds(ratio)
 	default:

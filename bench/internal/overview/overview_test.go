@@ -140,6 +140,15 @@ func TestFitsNarrowTerminal(t *testing.T) {
 	}
 }
 
+// Rows with each of the three verdicts still leave room for the latency.
+func TestTablesStayInOnePieceInNarrowTerminal(t *testing.T) {
+	r := all.NewReport(BatchingID, simulateBatching(t, map[string]float64{"none": 5e3}))
+	text := doc.Document{Intro: []doc.Block{presentBatching(r).tables[0]}, Compact: true}.TextFor(doc.MinTextWidth)
+	assert.Regexp(t, `(?m)^  none .*avoid .* ms$`, text)
+	assert.Regexp(t, `(?m)^  adaptive .*equivalent .* ms$`, text)
+	assert.NotContains(t, text, "\n\n")
+}
+
 // The run's metric, the terminal's line and the profile's section agree.
 func TestLeaderCPUHasOneValue(t *testing.T) {
 	o := saveOverview(t, t.TempDir(), ThroughputID)
@@ -493,7 +502,7 @@ func TestAppendSizesAreTwoLinesOfThreeSizes(t *testing.T) {
 func TestOmitsIntervalsThatSayNothing(t *testing.T) {
 	text := saveOverview(t, t.TempDir(), MessageLimitID, MixedSizesID).Digest().Text()
 	assert.Regexp(t, `one RPC per chunk, 32KiB .* -97% +avoid`, text)
-	assert.Regexp(t, `stream, 32KiB .* equivalent within \d% +use`, text)
+	assert.Regexp(t, `stream, 32KiB .* equivalent +within \d% +use`, text)
 	assert.Regexp(t, `small puts, p99 +change +advice +large puts`, text)
 }
 

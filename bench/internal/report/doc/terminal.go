@@ -116,8 +116,14 @@ func (t *terminal) topSection(s Section) {
 }
 
 func (t *terminal) blocks(blocks []Block) {
+	var followsTable bool
 	for _, b := range shown(blocks, Brief) {
+		_, isTable := b.(Table)
+		if isTable && followsTable { // or its headings would look like a row
+			t.line("")
+		}
 		t.block(b)
+		followsTable = isTable
 	}
 }
 

@@ -46,6 +46,11 @@ func TestCompactLayout(t *testing.T) {
 	assert.Equal(t, "Throughput   256 B\n  a  b\n  1  2\n  note\n\n✓ fine\nReport   x\n", d.Text())
 }
 
+func TestBlankLineSeparatesTables(t *testing.T) {
+	table := Table{Columns: NumberColumns("a"), Rows: [][]string{{"1"}}}
+	assert.Equal(t, "    a\n    1\n\n    a\n    1\n    text\n", text(table, table, Paragraph{Text: "text"}))
+}
+
 func TestFit(t *testing.T) {
 	table := Table{
 		Columns: slices.Concat(TextColumns("name"), NumberColumns("rate", "bar", "p50", "CPU", "p99")),
