@@ -118,8 +118,8 @@ func Attribution(a *answer.Attribution, slower, faster string) string {
 	if a.Fraction <= 0.5 {
 		fraction = humanize.Percent(a.Fraction)
 	}
-	difference := fmt.Sprintf("%s %s longer with %s than with %s",
-		Capitalize(requestsTake(a.Stage.Path(), a.Subset)), humanize.Latency(extra.Center), slower, faster)
+	difference := fmt.Sprintf("On average, %s %s longer with %s than with %s",
+		requestsTake(a.Stage.Path(), a.Subset), humanize.Latency(extra.Center), slower, faster)
 	if extra.HasInterval() {
 		difference = Aside(difference, labelCI(humanize.Bounds(humanize.Latency(extra.Lo), humanize.Latency(extra.Hi))))
 	}
