@@ -113,6 +113,6 @@ measure: {warmup: 100ms, duration: 500ms}`)
 	_, twice, _ := raftbench(t.Context(), "report", dir, dir)
 	for _, output := range []string{alone, twice} {
 		assert.NotContains(t, output, "Peak")
-		assert.Regexp(t, `(?s)Latency +p50.*█.*Where a write's time goes.*Fsyncs/op.*small.*large`, output)
+		assert.Regexp(t, `(?s)Fsyncs/op.*Latency +p50.*█.*Where a write's time goes.*small.*large`, output)
 	}
 }

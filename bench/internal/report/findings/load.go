@@ -27,7 +27,12 @@ func OfLoad(r *report.Report) report.Findings {
 	if !ok {
 		return OfComparison(r)
 	}
-	conclusion := phrase.Join(" ", "Throughput: "+m.throughput()+".", m.shortfall())
+	usage := m.requestedUsage(r.Run)
+	conclusion := "Throughput: " + m.throughput() + "."
+	if usage.Value != "" {
+		conclusion = usage.Name + ": " + usage.Value + "."
+	}
+	conclusion = phrase.Join(" ", conclusion, m.shortfall())
 	f := newFindings(r, func(*answer.Result) string { return conclusion })
 	f.Stats = m.stats(r)
 	f.Next = doc.Command{Purpose: "Explain", Line: r.Run.ExplainCommand}
@@ -47,6 +52,7 @@ func OfLoad(r *report.Report) report.Findings {
 	f.Figures = []doc.Section{
 		{Blocks: []doc.Block{
 			figures(
+				usage,
 				doc.Property{Name: "Throughput", Value: m.throughput()},
 				doc.Property{Name: "Trials", Value: m.spread()},
 				doc.Property{Name: "Latency", Value: m.latency()},
@@ -65,7 +71,7 @@ func OfLoad(r *report.Report) report.Findings {
 	}
 	belowStages := []doc.Property{missingStages(r.Run), m.messages(r)}
 	belowStages = append(belowStages, tables.Resources(m.VariantSummary).Items...)
-	belowStages = append(belowStages, m.cpu(r), m.requestedUsage(r.Run))
+	belowStages = append(belowStages, m.cpu(r))
 	f.Figures = append(f.Figures, doc.Section{Blocks: []doc.Block{figures(belowStages...)}})
 	return f
 }
@@ -125,7 +131,11 @@ func (m measurement) incomplete(run *results.Run, hasFailed bool) string {
 
 // stats returns the large numbers of the page, which are among the figures in the terminal.
 func (m measurement) stats(r *report.Report) doc.Stats {
-	list := variantStats(r, m.VariantSummary, results.MetricThroughput)
+	primary := results.MetricThroughput
+	if metric, ok := usageMetric(r.Run); ok {
+		primary = metric.Key
+	}
+	list := variantStats(r, m.VariantSummary, primary)
 	if m.downtime(r) != "" {
 		downtime := MetricStat(r, m.VariantSummary, results.MetricDowntime)
 		if m.Variant.DetectsKilledLeader() {
@@ -255,11 +265,16 @@ func (m measurement) cpu(r *report.Report) doc.Property {
 	return doc.Property{Name: name, Value: phrase.Join(": ", perOperation+" per op", layers)}
 }
 
-// requestedUsage states the metric that the run asks for, if that is the usage of a resource such as
-// memory. The other figures cover the remaining metrics.
+// usageMetric returns the metric that a run asks for, if that is the usage of a resource such as memory.
+func usageMetric(run *results.Run) (metric *results.Metric, ok bool) {
+	metric, ok = results.LookupMetric(run.Experiment.Metric)
+	return metric, ok && metric.Placement == results.InResources
+}
+
+// requestedUsage states the [usageMetric], if the run has one. The other figures cover the remaining metrics.
 func (m measurement) requestedUsage(run *results.Run) doc.Property {
-	metric, ok := results.LookupMetric(run.Experiment.Metric)
-	if !ok || metric.Placement != results.InResources {
+	metric, ok := usageMetric(run)
+	if !ok {
 		return doc.Property{}
 	}
 	return doc.Property{Name: phrase.Capitalize(metric.Name), Value: tables.MetricCell(m.VariantSummary, metric.Key).Text}

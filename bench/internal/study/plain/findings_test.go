@@ -40,6 +40,19 @@ func digest(t *testing.T, run *results.Run) string {
 	return strings.Join(strings.Fields(out.String()), " ")
 }
 
+func TestLeadsWithTheUsageThatWasAskedFor(t *testing.T) {
+	run, trial := newLoad()
+	trial.Processes = map[string]results.Process{"node1": {RSSBytes: 90 << 20}}
+	assert.NotContains(t, digest(t, run), "90 MiB")
+
+	run.Experiment.Metric = results.MetricPeakMemory
+	assert.Contains(t, digest(t, run), "Memory 90 MiB Throughput")
+	r := &report.Report{Run: run}
+	all.Analyze(r)
+	assert.Equal(t, "Memory: 90 MiB.", r.Findings.Results[0].Text)
+	assert.Equal(t, "90 MiB", r.Findings.Stats[0].Value)
+}
+
 func TestStageTable(t *testing.T) {
 	run, trial := newLoad()
 	writes := &results.Breakdown{
