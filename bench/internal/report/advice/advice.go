@@ -41,8 +41,11 @@ func Recommend(r *report.Report, result *answer.Result) string {
 	case !isKnown || !result.Recommends(pair.Variant) || !result.Recommends(pair.Baseline):
 		return choice + ". " + w.figure(pair, named...)
 	case len(named) < len(good):
-		others := humanize.Plural(len(good)-1, "other variant")
-		return fmt.Sprintf("%s. Its %s is within %s of that of %s.", choice, quantityOf(pair), spread, others)
+		others := "the " + humanize.Plural(len(good)-1, "other good variant")
+		if len(good) == 2 {
+			others = w.name(good[1])
+		}
+		return fmt.Sprintf("%s. Its %s is within %s of that with %s.", choice, quantityOf(pair), spread, others)
 	}
 	return fmt.Sprintf("%s. Their %s differs by at most %s.", choice, quantityOf(pair), spread)
 }

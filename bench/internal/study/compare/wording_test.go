@@ -110,6 +110,9 @@ func TestWording(t *testing.T) {
 		"use, with two settings": runtest.Comparison(runtest.Throughputs{
 			"a=1/b=1": half, "a=1/b=2": half, "a=2/b=1": runtest.Quiet, "a=2/b=2": half,
 		}),
+		"use, with a good variant that differs in two settings": runtest.Comparison(runtest.Throughputs{
+			"a=1/b=1": runtest.Quiet, "a=2/b=2": runtest.Quiet,
+		}),
 		"curve": runtest.Curve(1, 0.01, map[string]float64{
 			"linger=1ms": 500, "linger=2ms": 1000, "linger=4ms": 700,
 		}),
