@@ -65,7 +65,7 @@ func describeRates(r *report.Report, curve *answer.Result) string {
 	case sustained == nil && next == nil:
 		return "No rate has a valid trial."
 	case sustained == nil:
-		return fmt.Sprintf("No rate was sustained, not even %s.", formatRate(next))
+		return fmt.Sprintf("The lowest rate, %s, was not sustained.", formatRate(next))
 	}
 	text := "The highest sustained rate was " + formatRate(sustained)
 	if next == nil {

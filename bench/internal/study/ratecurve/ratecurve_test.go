@@ -102,7 +102,7 @@ func TestConclusionIsTheHighestSustainedRate(t *testing.T) {
 	// A rate at which many requests fail is not sustained, and neither is any above it.
 	runtest.EditTrials(r.Run, "v02", func(t *results.Trial) { t.Errors = t.Operations / 5 })
 	all.Analyze(r)
-	assert.Equal(t, "No rate was sustained, not even 1k ops/s.", r.Findings.Results[0].Text)
+	assert.Equal(t, "The lowest rate, 1k ops/s, was not sustained.", r.Findings.Results[0].Text)
 }
 
 func TestRateAtTheLimitOfASimulatedCPUIsDoubted(t *testing.T) {
