@@ -68,13 +68,13 @@ func (n *namer) name(id string) string {
 	}
 	switch {
 	case len(own) == 1 && n.canOmitSetting(own[0]):
-		return param.Key(own).Values()
+		return own.Values()
 	case len(own) != 1 && id == n.baseline, len(key) == 0:
 		return answer.TheBaseline
 	case len(own) == 0: // it only lacks a setting
 		return key.Flags()
 	}
-	return param.Key(own).Flags()
+	return own.Flags()
 }
 
 // canOmitSetting reports whether a reader would know the setting of a field from its value alone.

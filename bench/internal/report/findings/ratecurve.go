@@ -47,10 +47,12 @@ func highestSustained(r *report.Report, curve *answer.Result) (sustained, next *
 			points = append(points, v)
 		}
 	}
-	slices.SortFunc(points, func(a, b *answer.VariantSummary) int { return cmp.Compare(a.Variant.Rate(), b.Variant.Rate()) })
+	slices.SortFunc(points, func(a, b *answer.VariantSummary) int {
+		return cmp.Compare(a.Variant.Rate(), b.Variant.Rate())
+	})
 	for _, v := range points {
-		hasFailures := slices.ContainsFunc(r.Summary.Failures, func(f answer.Failures) bool { return f.Variant == v.Variant.ID })
-		if v.Failed || v.Overloaded || hasFailures {
+		isOwn := func(f answer.Failures) bool { return f.Variant == v.Variant.ID }
+		if v.Failed || v.Overloaded || slices.ContainsFunc(r.Summary.Failures, isOwn) {
 			return sustained, v
 		}
 		sustained = v

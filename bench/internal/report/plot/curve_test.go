@@ -29,7 +29,8 @@ func TestCurveInAllFormats(t *testing.T) {
 	}
 	assert.Regexp(t, "=> "+adviceOfCurveReport, outputs["text"])
 	assert.Regexp(t, `MB/s vs baseline \[95% CI\] advice leader CPU/MB memory `+
-		`4KiB 6\S+ █\S+ -7\d% .* avoid .* 16KiB .* avoid .* 256KiB .* equivalent .* use .* 1MiB .* baseline use`, outputs["text"])
+		`4KiB 6\S+ █\S+ -7\d% .* avoid .* 16KiB .* avoid .* 256KiB .* equivalent .* use .* 1MiB .* baseline use`,
+		outputs["text"])
 	assert.NotContains(t, outputs["text"], "variant", "the curve replaces the table of variants")
 	for line := range strings.Lines(reporttest.RenderText(t, r)) {
 		assert.LessOrEqual(t, utf8.RuneCountInString(line), doc.TextWidth+1, line)

@@ -36,7 +36,10 @@ func TestSimulatedVerdicts(t *testing.T) {
 		{opsPerS: map[string]float64{"a=x": 1000, "a=y": 2000}, want: "Use a=y"},
 		{opsPerS: map[string]float64{"a=x": 1000, "a=y": 500}, want: "Keep a=x"},
 		{opsPerS: map[string]float64{"a=x": 1000, "a=y": 1000, "a=z": 2000}, want: "Use a=z"},
-		{opsPerS: map[string]float64{"a=1": 1000, "a=2": 2000, "a=3": 1000}, want: "Use a=2. Its throughput is 2.0x as high as with 1"},
+		{
+			opsPerS: map[string]float64{"a=1": 1000, "a=2": 2000, "a=3": 1000},
+			want:    "Use a=2. Its throughput is 2.0x as high as with 1",
+		},
 		{opsPerS: map[string]float64{"clients=1": 1000, "clients=2": 1000}, want: "Throughput saturates"},
 		{opsPerS: map[string]float64{"a=x": 1000, "a=y": 1000}, want: "Use a=x or y. .* at most 1%"},
 		{opsPerS: map[string]float64{"a=x": 1000, "a=y": 1060}, want: "Use a=y or x. .* at most 6%"},

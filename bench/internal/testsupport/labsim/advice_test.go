@@ -14,7 +14,8 @@ func TestFasterCatchUpDoesNotHideASlowerCluster(t *testing.T) {
 	_, output := simulateRun(t,
 		"--seed 1 -c 16 --keys 20 --link-delay 10ms --batching greedy,linger --linger 100ms --value-size 4KiB",
 		"--events", "partition follower at 100ms for 500ms")
-	assert.Regexp(t, `Trade-off: with batching=linger, catch-up time is \d+% lower .*, but throughput is 8\d% lower`, output)
+	assert.Regexp(t,
+		`Trade-off: with batching=linger, catch-up time is \d+% lower .*, but throughput is 8\d% lower`, output)
 	assert.Contains(t, output, " ops/s ", "the table has what decides the advice")
 }
 
