@@ -65,8 +65,8 @@ type Config struct {
 	// once the cluster has formed. Between two such groups, the worse value applies. The [Kubernetes]
 	// topology supports only these settings, and the [External] topology none. tcp-buffer is one of them.
 	PerNode map[string]string
-	// Seed seeds the random delays of the network in the [Simulated] topology. It does not make a run
-	// reproducible, because goroutine scheduling and election timeouts remain random.
+	// Seed seeds the random delays of the network and the disks in the [Simulated] topology. It does not make
+	// a run reproducible, because goroutine scheduling and election timeouts remain random.
 	Seed uint64
 	// ServerBin is the raftkv executable for the [MultiProcess] topology. If it is empty, [FindServer]
 	// searches for one.

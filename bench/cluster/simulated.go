@@ -23,7 +23,7 @@ const (
 
 // startSimulatedNode starts a node on a host of its own. The host's name is an IP address, because
 // clients and nodes would ask the real DNS about any other.
-func startSimulatedNode(network *simnet.Network, cpu *simcpu.CPU, cfg node.Config) (*Node, error) {
+func startSimulatedNode(network *simnet.Network, cpu *simcpu.CPU, seed uint64, cfg node.Config) (*Node, error) {
 	host := fmt.Sprintf("127.1.%d.%d", cfg.ID/256, cfg.ID%256)
 	network.SetCPU(host, cpu)
 	cfg.Addr = host + ":1"
@@ -36,6 +36,7 @@ func startSimulatedNode(network *simnet.Network, cpu *simcpu.CPU, cfg node.Confi
 		ClientDial:     network.Dialer(host),
 		PeerDial:       network.Dialer(host),
 		UnsafeNoFsync:  true,
+		DiskSeed:       &seed,
 		WrapDiskWait:   cpu.Block,
 		RecordingClock: cpu.Charge,
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"net"
 	"net/http"
@@ -86,6 +87,46 @@ func TestSimulatedLatencyMatchesArithmetic(t *testing.T) {
 	})
 }
 
+// timeSimulatedPuts returns the latencies of some puts in seconds, whose fsyncs take far longer than their hops.
+func timeSimulatedPuts(t *testing.T, cfg cluster.Config, n int) (latencies []float64) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		kv := newClient(t, startSimulated(t, cfg, "storage=wal", "disk-delay=50ms", "disk-delay-p99=150ms"))
+		for range 1 + n {
+			time.Sleep(300 * time.Millisecond) // lets the slowest disk finish
+			start := time.Now()
+			_, err := kv.Put(t.Context(), []byte("key"), nil)
+			require.NoError(t, err)
+			latencies = append(latencies, time.Since(start).Seconds())
+		}
+	})
+	return latencies[1:] // the first put has connected
+}
+
+func TestSimulatedFsyncsFollowTheSeed(t *testing.T) {
+	const puts = 10
+	hops := (2 * simnet.MaxHopDelay).Seconds()
+	first := timeSimulatedPuts(t, cluster.Config{Nodes: 1}, puts)
+	assert.InDeltaSlice(t, first, timeSimulatedPuts(t, cluster.Config{Nodes: 1}, puts), hops)
+
+	distance := 0.0
+	for i, latency := range timeSimulatedPuts(t, cluster.Config{Nodes: 1, Seed: 1}, puts) {
+		distance += math.Abs(latency-first[i]) / puts
+	}
+	assert.Greater(t, distance, 10*hops)
+}
+
+// Two nodes commit after the slower of two fsyncs. For independent log-normal ones with σ = 0.533, that takes
+// 2·Φ(σ/√2) = 1.29 times their mean, with a standard error of 3% for these puts.
+func TestSimulatedDisksAreIndependent(t *testing.T) {
+	const puts = 250
+	total := 0.0
+	for _, latency := range timeSimulatedPuts(t, cluster.Config{Nodes: 2}, puts) {
+		total += latency
+	}
+	assert.InEpsilon(t, 1.29*0.050, total/puts, 0.1)
+}
+
 func TestSimulatedHTTPPort(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startSimulated(t, cluster.Config{}, "http-addr=127.0.0.1:0")
@@ -163,7 +204,7 @@ func TestSimulatedFaults(t *testing.T) {
 }
 
 func testSimulatedFaults(t *testing.T, seed uint64, settings string) {
-	const shared = "storage=wal disk-delay=2ms link-delay=5ms link-bandwidth=200KB/s "
+	const shared = "storage=wal disk-delay=2ms disk-delay-p99=6ms link-delay=5ms link-bandwidth=200KB/s "
 	c := startSimulated(t, cluster.Config{TLS: cluster.TLSOn, Seed: seed}, strings.Fields(shared+settings)...)
 	value := make([]byte, 8<<10)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(value) // never fails

@@ -93,7 +93,7 @@ func (c *Cluster) startNode(ctx context.Context, id uint64, previous *Node, cfg 
 	var n *Node
 	var err error
 	if c.network != nil {
-		n, err = startSimulatedNode(c.network, c.cfg.Meter.NewCPU(c.cfg.CoresOf(id)), cfg)
+		n, err = startSimulatedNode(c.network, c.cfg.Meter.NewCPU(c.cfg.CoresOf(id)), c.cfg.Seed, cfg)
 	} else {
 		n, err = c.startOnLoopback(ctx, previous, cfg)
 	}

@@ -113,6 +113,18 @@ func TestBadSettings(t *testing.T) {
 			"disk-bandwidth=10MB/s storage=wal data-dir=d sync=never",
 			"disk-bandwidth=10MB/s requires sync=batched: with sync=never, the WAL does not wait for the disk",
 		},
+		{
+			"disk-delay-p99=1999us disk-delay=2ms storage=wal data-dir=d",
+			"disk-delay-p99=1.999ms must be between 2ms and 29.8ms, which is 1 to 14.9 times disk-delay=2ms",
+		},
+		{
+			"disk-delay-p99=29801us disk-delay=2ms storage=wal data-dir=d",
+			"disk-delay-p99=29.801ms must be between 2ms and 29.8ms, which is 1 to 14.9 times disk-delay=2ms",
+		},
+		{
+			"disk-delay-p99=1ms storage=wal data-dir=d",
+			"disk-delay-p99=1ms must be 1 to 14.9 times the mean, but disk-delay=0s; set disk-delay too",
+		},
 		{"addr=localhost", `addr="localhost" is not host:port`},
 		{"addr=localhost:70000", `addr="localhost:70000" has a port outside 0 to 65535`},
 		{"peer-addr=:x", `peer-addr=":x" is not host:port, because "x" is not a port number ` +
@@ -217,6 +229,7 @@ func TestValidateExplicit(t *testing.T) {
 			"insecure=true has no effect without a plaintext port, and tls-cert enables TLS on all ports",
 		},
 		{"disk-delay=1ms", "disk-delay=1ms has no effect without storage=wal"},
+		{"disk-delay-p99=1ms", "disk-delay-p99=1ms has no effect without storage=wal"},
 		{"disk-bandwidth=10MB/s", "disk-bandwidth=10MB/s has no effect without storage=wal"},
 		{"tcp-buffer=1MiB", "tcp-buffer=1MiB has no effect without link-delay"},
 		{"tcp-buffer=0 link-delay=1ms", ""},

@@ -6,7 +6,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
+	"raftlab/internal/shaper"
 	"raftlab/kv/internal/replica"
 	"raftlab/kv/internal/storage"
 	"raftlab/kv/setting"
@@ -40,7 +42,25 @@ func (c Config) Validate() error {
 	if err := c.validateCombination(); err != nil {
 		return err
 	}
+	if err := c.validateDiskTail(); err != nil {
+		return err
+	}
 	return c.ValidateLinks()
+}
+
+// validateDiskTail checks that a log-normal distribution can have the mean and the p99 of the disk.
+func (c Config) validateDiskTail() error {
+	maxP99 := time.Duration(math.Round(shaper.MaxTailRatio * float64(c.DiskDelay)))
+	switch {
+	case c.DiskDelayP99 == 0, c.Storage != StorageWAL:
+	case c.DiskDelay == 0:
+		return setting.Errorf("disk-delay-p99", c.DiskDelayP99,
+			"must be 1 to %v times the mean, but disk-delay=0s; set disk-delay too", shaper.MaxTailRatio)
+	case c.DiskDelayP99 < c.DiskDelay, c.DiskDelayP99 > maxP99:
+		return setting.Errorf("disk-delay-p99", c.DiskDelayP99,
+			"must be between %v and %v, which is 1 to %v times disk-delay=%[1]v", c.DiskDelay, maxP99, shaper.MaxTailRatio)
+	}
+	return nil
 }
 
 // ValidateLinks is the part of [Config.Validate] that checks the link-* settings and tcp-buffer.

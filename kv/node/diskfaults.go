@@ -33,7 +33,7 @@ func (n *Node) SetDiskFaults(faults DiskFaults) error {
 	case faults.Delay < 0 || faults.Delay > maxDiskFaultDelay:
 		return fmt.Errorf("delay %v must be between 0s and %v", faults.Delay, maxDiskFaultDelay)
 	}
-	n.disk.SetFaults(storage.Faults{Delay: n.cfg.DiskDelay + faults.Delay, Stall: faults.Stall})
+	n.disk.SetFaults(storage.Faults{Delay: faults.Delay, Stall: faults.Stall})
 	n.log.Info("set disk faults", "delay", faults.Delay, "stall", faults.Stall)
 	return nil
 }

@@ -40,6 +40,7 @@ func componentConfigs(t *testing.T, settings string) map[string]string {
 	show("peers", n.peerServer, "opts")
 	if n.disk != nil {
 		show("disk", n.disk, "opts")
+		show("fsyncs", n.disk, "opts", "Latency")
 	}
 	return configs
 }
@@ -100,7 +101,8 @@ func TestSettingsReachTheirComponents(t *testing.T) {
 		{"peer-transport=unary", "raft", "InflightReadRounds:1 "},
 		{"storage=memory", "raft", "WAL:<nil>"},
 		{"sync=never storage=wal", "disk", "Sync:never"},
-		{"disk-delay=7us storage=wal", "disk", "Delay:7000 "},
+		{"disk-delay=7us storage=wal", "fsyncs", "mean:7000 sigma:0 "},
+		{"disk-delay-p99=21us disk-delay=7us storage=wal", "fsyncs", "mean:7000 sigma:0.53"},
 		{"disk-bandwidth=7GB/s storage=wal", "disk", "Bandwidth:7000000000 "},
 		{"data-dir=" + dir + " storage=wal", "disk", "Dir:" + dir},
 		{"snapshot-threshold-size=7KiB", "raft", "SnapshotThreshold:7168"},

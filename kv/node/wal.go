@@ -9,6 +9,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"raftlab/internal/shaper"
 	"raftlab/internal/timer"
 	"raftlab/kv"
 	"raftlab/kv/internal/replica"
@@ -32,16 +33,20 @@ func (n *Node) recoverState(opts *Options) (*storage.Memory, error) {
 		snapshotIndex = view.State().Index
 		return replica.MetadataOf(view), nil
 	}
+	seed := randomID()
+	if opts.DiskSeed != nil {
+		seed = *opts.DiskSeed
+	}
 	var err error
 	n.disk, err = storage.Open(storage.Options{
 		Dir:    n.cfg.DataDir,
 		FS:     opts.fs,
-		Faults: storage.Faults{Delay: n.cfg.DiskDelay},
 		Sync:   n.cfg.Sync,
 		Node:   n.cfg.ID,
 		Logger: n.log,
 		Load:   loadSnapshot,
 
+		Latency:           shaper.NewLogNormal(n.cfg.DiskDelay, n.cfg.DiskDelayP99, seed, n.cfg.ID),
 		Bandwidth:         int64(n.cfg.DiskBandwidth),
 		WrapWait:          opts.WrapDiskWait,
 		SegmentSize:       opts.segmentSize,

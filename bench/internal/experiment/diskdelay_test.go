@@ -52,3 +52,40 @@ fixed: {topology: simulated, storage: wal, nodes: 1, rate: 100}
 include: [{disk-delay: 0s}, {batching: none}]`))
 	assert.Equal(t, "[0s] [1ms]", diskDelays(t, m))
 }
+
+func TestDiskTailMustSuitTheMeanOfEachNode(t *testing.T) {
+	const wal = "topology=simulated storage=wal "
+	for flags, want := range map[string]string{
+		wal + "disk-delay-p99=1ms,14900us":                                "",
+		wal + "disk-delay-p99=3ms disk-delay@3=9ms disk-delay-p99@3=27ms": "",
+		wal + "disk-delay-p99=3ms disk-delay@3=0 disk-delay-p99@3=0":      "",
+		wal + "disk-delay-p99@2+3=3ms":                                    "",
+
+		wal + "disk-delay-p99=15ms":                 "disk-delay-p99=15ms must be between 1ms and 14.9ms",
+		wal + "disk-delay-p99@2=15ms":               "node 2: disk-delay-p99=15ms must be between 1ms and 14.9ms",
+		wal + "disk-delay-p99=3ms disk-delay@3=9ms": "node 3: disk-delay-p99=3ms must be between 9ms and 134.1ms",
+		wal + "disk-delay-p99=3ms disk-delay=0":     "but disk-delay=0s",
+		"storage=wal disk-delay-p99=3ms":            "but disk-delay=0s",
+		"topology=simulated disk-delay-p99=3ms":     "disk-delay-p99=3ms has no effect without storage=wal",
+		"topology=simulated disk-delay-p99@2=3ms":   "disk-delay-p99@2=3ms has no effect without storage=wal",
+	} {
+		m, err := expandWith(t, "load", strings.Fields("link-delay=1ms "+flags)...)
+		if want != "" {
+			assert.ErrorContains(t, err, want, flags)
+		} else if assert.NoError(t, err, flags) {
+			assert.Empty(t, m.Skipped, flags)
+		}
+	}
+}
+
+func TestDiskTailInLists(t *testing.T) {
+	m, err := expandWith(t, "load", "topology=simulated", "storage=wal", "disk-delay=1ms,2ms,4ms", "disk-delay-p99=3ms")
+	require.NoError(t, err)
+	assert.Equal(t, "[1ms 1ms 1ms] [2ms 2ms 2ms]", diskDelays(t, m))
+	require.Len(t, m.Skipped, 1)
+	assert.Contains(t, m.Skipped[0].Reason, "disk-delay-p99=3ms must be between 4ms and 59.6ms")
+
+	m, err = expandWith(t, "load", "topology=simulated", "storage=memory,wal", "disk-delay-p99=3ms")
+	require.NoError(t, err)
+	assert.Equal(t, "[0s 0s 0s] [1ms 1ms 1ms]", diskDelays(t, m))
+}

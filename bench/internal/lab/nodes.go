@@ -84,7 +84,7 @@ func emulatedLag(s *experiment.Settings) time.Duration {
 		added = max(added, step.Delay)
 	}
 	for _, cfg := range s.NodeConfigs() {
-		disk = max(disk, cfg.DiskDelay)
+		disk = max(disk, cfg.DiskDelay, cfg.DiskDelayP99)
 	}
 	link := s.ClusterConfig().WorstLink()
 	return 2 * (link.LinkDelay + link.LinkJitter + added + disk)

@@ -46,6 +46,7 @@ var declarations = []declaration{
 	{name: "compression", role: "tuning"},
 	{name: "lanes", role: "tuning"},
 	{name: "disk-delay", role: "hardware"},
+	{name: "disk-delay-p99", role: "hardware"},
 	{name: "disk-bandwidth", role: "hardware"},
 	{name: "nic-bandwidth", role: "hardware"},
 	{name: "link-delay", role: "hardware"},

@@ -139,6 +139,8 @@ func (f Field) Sentence() string {
 		return f.unlessZero(humanize.Latency(LinkJitter.Of(f.values())) + " jitter")
 	case DiskDelay.Name:
 		return f.unlessZero(humanize.Latency(DiskDelay.Of(f.values())) + " per fsync")
+	case DiskDelayP99.Name:
+		return f.unlessZero(humanize.Latency(DiskDelayP99.Of(f.values())) + " fsync p99")
 	case Cores.Name:
 		return f.unlessZero(f.Value + "-core nodes")
 	}

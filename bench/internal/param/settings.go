@@ -49,6 +49,7 @@ var (
 var (
 	Cores         = number("cores")
 	DiskDelay     = duration("disk-delay")
+	DiskDelayP99  = duration("disk-delay-p99")
 	DiskBandwidth = bandwidth("disk-bandwidth")
 	NICBandwidth  = bandwidth("nic-bandwidth")
 	LinkDelay     = duration("link-delay")

@@ -10,26 +10,28 @@ import (
 	"raftlab/internal/timer"
 )
 
-// Faults describes an emulated slow disk. They affect every fsync of a file or a directory, and
+// Faults describes a disk that misbehaves. They affect every fsync of a file or a directory, and
 // [File.WriteBack] counts as one. They do not affect reads and writes, which the page cache serves.
 // The zero value injects nothing.
 type Faults struct {
-	// Delay is added to each fsync. Concurrent fsyncs do not wait for each other.
+	// Delay is added to each fsync, on top of [Options.Latency]. Concurrent fsyncs do not wait for each other.
 	Delay time.Duration
 	// Stall blocks each fsync until the faults are replaced.
 	Stall bool
 }
 
-// SetFaults replaces [Options.Faults], also for the fsyncs that are already waiting. It is safe for
+// SetFaults replaces the disk's faults, also for the fsyncs that are already waiting. It is safe for
 // concurrent use.
 func (d *Disk) SetFaults(faults Faults) { d.faultyFS.set(faults) }
 
-// faultyFS injects Faults into another FS and limits its bandwidth.
+// faultyFS injects Faults into another FS, delays its fsyncs and limits its bandwidth.
 type faultyFS struct {
 	FS
 
 	ctx   context.Context // ends all faults for good when it is canceled
 	state atomic.Pointer[faultState]
+
+	latency *shaper.LogNormal // may be nil
 
 	queue     *shaper.FIFO    // nil if the bandwidth is unlimited
 	transfers metric.BusyTime // of queue
@@ -44,11 +46,11 @@ type faultState struct {
 }
 
 func newFaultyFS(ctx context.Context, opts *Options) *faultyFS {
-	f := &faultyFS{FS: opts.FS, ctx: ctx}
+	f := &faultyFS{FS: opts.FS, ctx: ctx, latency: opts.Latency}
 	if opts.Bandwidth > 0 {
 		f.queue = shaper.NewFIFO(opts.Bandwidth, &f.transfers)
 	}
-	f.set(opts.Faults)
+	f.set(Faults{})
 	return f
 }
 
@@ -69,13 +71,17 @@ func (f *faultyFS) sync(fsync func() error) error {
 // wait holds up an fsync.
 func (f *faultyFS) wait() {
 	start := time.Now()
+	var latency time.Duration // outlasts a change of the faults
+	if f.latency != nil {
+		latency = f.latency.Draw()
+	}
 	for f.ctx.Err() == nil {
 		state := f.state.Load()
 		if state.Stall {
 			<-state.ctx.Done()
 			continue
 		}
-		if state.Delay == 0 || sleep(state.ctx, state.Delay-time.Since(start)) == nil {
+		if delay := latency + state.Delay; delay == 0 || sleep(state.ctx, delay-time.Since(start)) == nil {
 			return
 		}
 	}

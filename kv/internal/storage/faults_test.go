@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/internal/shaper"
 	"raftlab/kv/internal/storage"
 	"raftlab/kv/internal/storage/storagetest"
 )
@@ -16,7 +17,7 @@ func TestDelayAppliesToEachFsync(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const delay = 10 * time.Millisecond
 		f := newTestDir(t)
-		f.opts.Faults.Delay = delay
+		f.opts.Latency = shaper.NewLogNormal(delay, 0, 0, 0)
 		var want time.Duration
 		f.fs.BeforeOp = func(op storagetest.Op) error {
 			if op.Kind == "sync" || op.Kind == "syncdir" {
@@ -42,7 +43,7 @@ func TestEachFsyncIsWrappedOnce(t *testing.T) {
 		const delay = 10 * time.Millisecond
 		var fsyncs, wrapped int
 		f := newTestDir(t)
-		f.opts.Faults.Delay = delay
+		f.opts.Latency = shaper.NewLogNormal(delay, 0, 0, 0)
 		f.opts.WrapWait = func(wait func()) {
 			wrapped++
 			time.Sleep(time.Second)
@@ -95,4 +96,32 @@ func TestFaultsChangeDuringAnFsync(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A second draw would change the latency of an fsync whenever the faults are replaced.
+func TestEachFsyncDrawsItsLatencyOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const added = 5 * time.Millisecond
+		openDisk := func() *storage.Disk {
+			opts := newTestDir(t).opts
+			opts.Latency = shaper.NewLogNormal(time.Second, 3*time.Second, 1, 1)
+			return open(t, opts)
+		}
+		timeWrite := func(d *storage.Disk, index uint64) time.Duration {
+			start := time.Now()
+			write(t, d, appendMessage(index, 1, 1, 1, 1, 0))
+			return time.Since(start)
+		}
+		healthy, faulty := openDisk(), openDisk()
+		latencies := map[time.Duration]bool{}
+		for index := uint64(1); index <= 3; index++ {
+			latency := timeWrite(healthy, index)
+			latencies[latency] = true
+			time.AfterFunc(time.Millisecond, func() { faulty.SetFaults(storage.Faults{Delay: added}) })
+			assert.Equal(t, latency+added, timeWrite(faulty, index))
+		}
+		assert.Len(t, latencies, 3)
+		require.NoError(t, healthy.Close())
+		require.NoError(t, faulty.Close())
+	})
 }

@@ -7,6 +7,8 @@ import (
 	"log/slog"
 
 	"go.etcd.io/raft/v3/raftpb"
+
+	"raftlab/internal/shaper"
 )
 
 // Values of [Options.Sync].
@@ -27,13 +29,14 @@ type Options struct {
 	Dir string
 	// FS is the file system to use. The default is that of the operating system.
 	FS FS
-	// Faults slow FS down until [Disk.SetFaults] replaces them.
-	Faults Faults
+	// Latency, if not nil, emulates a slow device. One of its delays is added to each fsync that [Faults]
+	// would affect.
+	Latency *shaper.LogNormal
 	// Bandwidth, if positive, emulates a device that writes so many bytes per second. The fsync of a
 	// file waits for its dirty pages, and for those that other files have queued before them. The zeros
 	// with which the WAL preallocates a new segment are free, as if it had recycled one.
 	Bandwidth int64
-	// WrapWait, if not nil, is given each fsync, with its wait for Faults and Bandwidth, and must call it
+	// WrapWait, if not nil, is given each fsync, with its wait for the emulated disk, and must call it
 	// once. The time that it adds does not count as the latency of an fsync.
 	WrapWait func(wait func())
 	// Sync is the fsync policy: SyncBatched, which is the default, or SyncNever.

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/internal/shaper"
 	"raftlab/kv/internal/storage"
 	"raftlab/kv/internal/storage/storagetest"
 )
@@ -84,7 +85,7 @@ func TestSnapshotKeepsAheadOfTheWAL(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f := newTestDir(t)
 				f.opts.SegmentSize = 4 * size
-				f.opts.Faults.Delay = delay
+				f.opts.Latency = shaper.NewLogNormal(delay, 0, 0, 0)
 				f.opts.SetWriteBackSize(step)
 				d := open(t, f.opts)
 				var elapsed time.Duration
