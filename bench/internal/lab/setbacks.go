@@ -8,6 +8,7 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/param"
 	"raftlab/internal/timer"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 )
@@ -20,17 +21,21 @@ const (
 	warmupLosses = 20
 	// windowSnapshots can be few, because a window that begins and ends with one covers whole cycles.
 	windowSnapshots = 3
+	// windowFsyncs puts ten fsyncs of a disk above its p99. The writes that share one count as a single sample.
+	windowFsyncs = 1000
 
 	// The counters are read whenever the load has aged by a twentieth, which is twice as often as it checks them.
 	setbackPollDivisor = 20
 	minSetbackPoll     = load.MinCountedLength / 2
 )
 
-// setbackSource is a link that loses packets, or a disk that snapshots take bandwidth from.
+// setbackSource is a link that loses packets, a disk that snapshots take bandwidth from, or one whose fsyncs vary.
 type setbackSource struct {
 	node *cluster.Node
 	// read returns the number of setbacks since the node started, and the time that has depended on them.
 	read func(*clusterv1.StatusResponse) (count uint64, affected time.Duration)
+	// alwaysMatters replaces that time by all of the load's.
+	alwaysMatters bool
 }
 
 // setbackMonitor follows the counters of a simulated cluster for [load.Counting]. It polls in the background,
@@ -50,7 +55,7 @@ func (t *trial) newSetbackMonitor(ctx context.Context) *setbackMonitor {
 	cfg := s.LoadConfig()
 	c := s.ClusterConfig()
 	usesLinks := cfg.Writes() || s.ReadsAskQuorum()
-	quorumBandwidth := s.WritePath().DiskBandwidth
+	quorum := s.WritePath()
 
 	m := &setbackMonitor{cluster: t.bed.Nodes}
 	for _, n := range m.cluster.Nodes() {
@@ -60,8 +65,14 @@ func (t *trial) newSetbackMonitor(ctx context.Context) *setbackMonitor {
 				m.addLink(n, peer.ID)
 			}
 		}
-		if own := c.NodeConfig(n.ID).Effective(); quorumBandwidth > 0 && own.DiskBandwidth == quorumBandwidth {
+		own := c.NodeConfig(n.ID).Effective()
+		if quorum.DiskBandwidth > 0 && own.DiskBandwidth == quorum.DiskBandwidth {
 			m.addDisk(n, s.SnapshotShare(&own))
+		}
+		hasTail := own.DiskDelayP99 > own.DiskDelay
+		delaysWrites := cfg.Writes() && own.Sync != param.SyncNever.Value && own.DiskDelay <= quorum.DiskDelay
+		if hasTail && delaysWrites {
+			m.addTail(n)
 		}
 	}
 	m.before = m.statuses(ctx)
@@ -93,6 +104,15 @@ func (m *setbackMonitor) addDisk(n *cluster.Node, share float64) {
 	m.setbacks = append(m.setbacks, load.Setback{Name: "snapshots", InWarmup: 1, InWindow: windowSnapshots})
 }
 
+// addTail counts fsyncs however little of the time they take, because every write waits for one.
+func (m *setbackMonitor) addTail(n *cluster.Node) {
+	read := func(status *clusterv1.StatusResponse) (uint64, time.Duration) {
+		return status.GetCounters()["wal_fsyncs"], 0
+	}
+	m.sources = append(m.sources, setbackSource{node: n, read: read, alwaysMatters: true})
+	m.setbacks = append(m.setbacks, load.Setback{Name: "fsyncs", InWarmup: 1, InWindow: windowFsyncs})
+}
+
 // statuses returns the status of each node that has a source, or nil for one that does not respond.
 func (m *setbackMonitor) statuses(ctx context.Context) map[*cluster.Node]*clusterv1.StatusResponse {
 	statuses := map[*cluster.Node]*clusterv1.StatusResponse{}
@@ -118,6 +138,9 @@ func (m *setbackMonitor) run(ctx context.Context) {
 			count, affected := source.read(statuses[source.node])
 			m.setbacks[i].Count = count - countBefore
 			m.setbacks[i].Share = float64(affected-affectedBefore) / float64(time.Since(began))
+			if source.alwaysMatters {
+				m.setbacks[i].Share = 1
+			}
 		}
 		m.mu.Unlock()
 	}

@@ -129,6 +129,21 @@ func TestWindowCountsSnapshots(t *testing.T) {
 	assert.Empty(t, trial.Warnings)
 }
 
+// Each put takes one fsync, so the planned window would have 40 of them.
+func TestWindowCountsFsyncsThatVary(t *testing.T) {
+	const load = "--nodes 1 -c 1 --keys 1 --storage wal --disk-delay 100ms --seed 1 --disk-delay-p99 "
+	trial, _ := simulate(t, load+"300ms")
+	assert.InDelta(t, 1100, trial.Counters["wal_fsyncs"], 150)
+	assert.InEpsilon(t, 300*time.Millisecond, trial.Service[results.AllOperations].P99Ns, 0.2)
+	assert.Empty(t, trial.Warnings)
+
+	for _, flags := range []string{"100ms", "300ms -d 1s", "300ms --sync never --rate 10", "300ms --op get --rate 10"} {
+		trial, _ := simulate(t, load+flags)
+		assert.LessOrEqual(t, trial.WindowS, 11.0, flags)
+		assert.False(t, trial.Warnings.Has(warning.BudgetSpent), flags)
+	}
+}
+
 func TestLongRunOfSetbacks(t *testing.T) {
 	if os.Getenv("RAFTLAB_LAWS") == "" {
 		t.Skip("takes minutes; make soak runs it")
