@@ -53,11 +53,11 @@ func (s streamLayer) Dial(to raft.ServerAddress, _ time.Duration) (net.Conn, err
 type slowLog struct {
 	*raft.InmemStore
 
-	fsync time.Duration
+	fsyncs *shaper.LogNormal
 }
 
 func (l *slowLog) StoreLogs(entries []*raft.Log) error {
-	time.Sleep(l.fsync)
+	time.Sleep(l.fsyncs.Draw())
 	return l.InmemStore.StoreLogs(entries)
 }
 
@@ -101,10 +101,12 @@ func startCluster(t *testing.T, s scenario) *raft.Raft {
 	var nodes []*raft.Raft
 	var members raft.Configuration
 	for i, host := range hosts {
-		log := &slowLog{InmemStore: raft.NewInmemStore(), fsync: s.fsync}
+		mean := s.fsync
 		if i > 0 {
-			log.fsync = cmp.Or(s.followerFsync, s.fsync)
+			mean = cmp.Or(s.followerFsync, s.fsync)
 		}
+		fsyncs := shaper.NewLogNormal(mean, s.fsyncP99, s.seed, uint64(i)+1)
+		log := &slowLog{InmemStore: raft.NewInmemStore(), fsyncs: fsyncs}
 		nodes = append(nodes, startNode(t, s, network, host, log))
 		members.Servers = append(members.Servers, raft.Server{ID: raft.ServerID(host), Address: addressOf(host)})
 	}
@@ -156,7 +158,11 @@ func loadCluster(t *testing.T, s scenario, leader *raft.Raft) (latencies []time.
 func measureLibrary(t *testing.T, s scenario) measurement {
 	t.Helper()
 	var latencies []time.Duration
-	synctest.Test(t, func(t *testing.T) { latencies = loadCluster(t, s, startCluster(t, s)) })
+	synctest.Test(t, func(t *testing.T) {
+		latencies = loadCluster(t, s, startCluster(t, s))
+		// The cluster comes to rest before it is shut down.
+		time.Sleep(5 * time.Second)
+	})
 	require.NotEmpty(t, latencies)
 	slices.Sort(latencies)
 	return measurement{

@@ -11,6 +11,7 @@ import (
 	"flag"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -23,7 +24,7 @@ import (
 	"raftlab/bench/raftbench"
 )
 
-var measuresAll = flag.Bool("all", false, "also measure the closed loops that are not checked, and log their results")
+var measuresAll = flag.Bool("all", false, "also measure the loads that are not checked, and log their results")
 
 const (
 	us = time.Microsecond
@@ -34,6 +35,8 @@ const (
 type scenario struct {
 	linkDelay, fsync time.Duration
 	followerFsync    time.Duration // 0 for that of the leader
+	fsyncP99         time.Duration // of all nodes; 0 for constant fsyncs
+	seed             uint64        // of the library's fsyncs
 	clients, rate    int           // of a closed or an open loop
 	// These limit the entries per append and the appends in flight. With 0, the library and the preset
 	// each keep their own default.
@@ -46,6 +49,9 @@ func (s scenario) flags() string {
 	flags := fmt.Sprintf("--link-delay %v --disk-delay %v", s.linkDelay, s.fsync)
 	if s.followerFsync > 0 {
 		flags += fmt.Sprintf(" --disk-delay@2+3 %v", s.followerFsync)
+	}
+	if s.fsyncP99 > 0 {
+		flags += fmt.Sprintf(" --disk-delay-p99 %v", s.fsyncP99)
 	}
 	if s.rate > 0 {
 		flags += fmt.Sprintf(" --rate %d", s.rate)
@@ -109,6 +115,30 @@ func TestTwoAppendsInFlightWinWithSlowerFollowers(t *testing.T) {
 			assert.Less(t, shallowP99, deepP99/4)
 		})
 	}
+}
+
+// If fsyncs vary, a follower falls behind now and then. With 128 appends in flight, it syncs its backlog one
+// append at a time, and no faster than the leader adds to it.
+func TestTwoAppendsInFlightWinIfFsyncsVary(t *testing.T) {
+	if !*measuresAll {
+		t.Skip("it measures 36 loads; use -all")
+	}
+	const seeds = 9
+	medianP99 := func(fsyncP99 time.Duration, inflight int) time.Duration {
+		s := scenario{
+			linkDelay: 500 * us, fsync: 4 * ms, fsyncP99: fsyncP99, rate: 500, inflight: inflight,
+			warmup: 2 * time.Second, duration: 20 * time.Second,
+		}
+		var p99s []time.Duration
+		for s.seed = range seeds {
+			p99s = append(p99s, measureLibrary(t, s).p99.Round(100*us))
+		}
+		slices.Sort(p99s)
+		t.Logf("%s: p99s of %v", s.flags(), p99s)
+		return p99s[seeds/2]
+	}
+	assert.Less(t, medianP99(12*ms, 2), medianP99(12*ms, 128))
+	assert.InEpsilon(t, medianP99(0, 2), medianP99(0, 128), 0.15, "constant fsyncs hide the difference")
 }
 
 // The library makes random choices that have no seed. So only those loads are checked in which a
