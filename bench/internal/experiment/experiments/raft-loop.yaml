@@ -4,7 +4,7 @@
 #   serial    hashicorp/raft and OpenRaft 0.9
 #
 # The comments give the latency of a put by arithmetic. The throughput of a closed loop is its clients
-# divided by that.
+# divided by that. This takes constant fsyncs: with disk-delay-p99=30ms, blocking no longer loses with 32 clients.
 name: raft-loop
 question: What does it cost if the Raft loop waits for its disk?
 subject: raft-loop
