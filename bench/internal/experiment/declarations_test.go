@@ -66,6 +66,9 @@ func TestDeclarationsInParam(t *testing.T) {
 		if len(s.Limit) > 0 {
 			fmt.Fprintf(&want, ", limit: %#v", s.Limit)
 		}
+		if names := s.SourceNames(); len(names) > 0 {
+			fmt.Fprintf(&want, ", mapsTo: %q", names[0])
+		}
 		want.WriteString("},\n")
 	}
 	want.WriteString("}\n")

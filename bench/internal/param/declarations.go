@@ -10,9 +10,10 @@ import (
 // declaration holds the tags of a setting that are needed to interpret a run. This package must not link
 // a node, so "make settings-reference" copies them into declarations_generated.go.
 type declaration struct {
-	name  string
-	role  setting.Role
-	limit []string // see setting.Setting.Limit
+	name   string
+	role   setting.Role
+	limit  []string // see setting.Setting.Limit
+	mapsTo string   // the first of setting.Setting.SourceNames
 }
 
 // Names returns its arguments, after checking that each is the name of a setting. It is for lists of
@@ -36,6 +37,17 @@ func WithRole(roles ...setting.Role) []string {
 		}
 	}
 	return names
+}
+
+// MapsTo returns the name of the option of Raft, gRPC or the Go runtime that the setting with the given key
+// controls, such as MaxInflightMsgs, or "".
+func MapsTo(key string) string {
+	for _, d := range declarations {
+		if d.name == setting.NameOf(key) {
+			return d.mapsTo
+		}
+	}
+	return ""
 }
 
 // Hardware names the settings with [setting.RoleHardware].

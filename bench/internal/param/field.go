@@ -29,7 +29,7 @@ func NewField(name, value string) Field {
 	case value != "0":
 	case name == Rate.Name:
 		f.Note = "closed loop"
-	case strings.HasSuffix(name, "-rate"), strings.HasSuffix(name, "-bandwidth"):
+	case strings.HasSuffix(name, "-rate"), strings.HasSuffix(name, "-bandwidth"), name == AppendCount.Name:
 		f.Note = "unlimited"
 	}
 	return f
