@@ -11,7 +11,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/answer"
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/request"
+	"raftlab/bench/internal/resolve"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/study"
 	"raftlab/internal/testutil"
 )
 
@@ -68,11 +73,39 @@ func TestHashicorpPresetCountsEntries(t *testing.T) {
 func TestLibraryPresetsAcceptOtherFlags(t *testing.T) {
 	for _, preset := range []string{"etcd", "hashicorp-raft", "openraft-0.9"} {
 		for _, flags := range []string{
-			"--batching none,greedy", "--inflight-messages 2,128", "--op get", "--value-size 8MiB -c 2", "--nodes 1",
+			"--batching none,greedy", "--inflight-messages 2,128", "--op get", "--value-size 2MiB -c 2", "--nodes 1",
 			"--storage memory", "--raft-loop async,serial", "--peer-transport unary --chunk-size 3MiB",
+			"--max-message-size 64KiB",
 		} {
 			_, _, err := expandWith(t, "", "--topology simulated --preset "+preset+" "+flags)
 			assert.NoError(t, err, "%s %s", preset, flags)
+		}
+	}
+}
+
+// 160 entries of 32 KiB are within max_payload_entries, but above gRPC's default limit.
+func TestOversizedAppendFailsWithOpenRaftPreset(t *testing.T) {
+	testutil.SkipIfShort(t)
+	args := strings.Fields("run --topology simulated --cores 0 --preset openraft-0.9 --link-delay 1ms " +
+		"--value-size 32KiB --keys 160 --rate 20 --warmup 100ms -d 1s --out " + newRunPath(t))
+	code, stdout, stderr := raftbench(t.Context(), append(args, "--events", "join at 100ms")...)
+	assert.NotZero(t, code)
+	assert.Contains(t, unwrap(stdout+stderr), "the appends to node 4 exceed max-message-size=4MiB")
+}
+
+func TestRunWithEventsSaysHowTheLibraryRecovers(t *testing.T) {
+	for preset, want := range map[string]string{
+		"etcd": "whole database file", "hashicorp-raft": "backs off", "openraft-0.9": "lease",
+	} {
+		for _, events := range []string{"", "join at 100ms"} {
+			req := request.Request{}.WithSetting("topology", "simulated").WithSetting("events", events)
+			p, err := experiment.LoadPreset(preset, experiment.NewRegistry())
+			require.NoError(t, err)
+			req.Presets = []request.Preset{p.Preset}
+			e, m, err := resolve.Request(req, experiment.NewRegistry())
+			require.NoError(t, err)
+			line := (&report.Report{Run: study.NewRun(e, m)}).Conditions().Lines()[0]
+			assert.Equal(t, events != "", strings.Contains(line, want), line)
 		}
 	}
 }

@@ -153,24 +153,48 @@ func TestPresetThatMakesAVariantInfeasibleIsKept(t *testing.T) {
 
 func TestPresetErrors(t *testing.T) {
 	for source, want := range map[string]string{
-		"# nothing":             "the preset is empty",
-		"--keys 5":              `line 1: expected lines of the form "SETTING: VALUE"`,
-		"keys: 5\n---\nkeys: 6": "found a second YAML document",
-		"keys: 5\nkeys: 6":      "line 2: keys=6 conflicts with keys=5",
-		"keys: 5\nlingr: 1ms":   `line 2: unknown setting "lingr" (did you mean linger?)`,
-		"duration: 3s":          `line 1: "duration" describes the measurement`,
-		"keys: many":            `line 1: keys="many" is not an integer`,
-		"keys:":                 "line 1: keys must have a single value",
-		"keys: {a: 1}":          "line 1: keys must have a single value",
-		"keys: [5, 6]":          "line 1: keys must have a single value; to compare several, use --vary keys=5,6",
-		"chunk-size@2: 1":       "line 1: chunk-size@2=1 ",
-		"storage@2: wal":        "line 1: storage@2 cannot name nodes",
-		"fixed: {keys: 5}":      `line 1: "fixed" belongs in an experiment`,
+		"# nothing":                "the preset is empty",
+		"--keys 5":                 `line 1: expected lines of the form "SETTING: VALUE"`,
+		"keys: 5\n---\nkeys: 6":    "found a second YAML document",
+		"keys: 5\nkeys: 6":         "line 2: keys=6 conflicts with keys=5",
+		"keys: 5\nlingr: 1ms":      `line 2: unknown setting "lingr" (did you mean linger?)`,
+		"duration: 3s":             `line 1: "duration" describes the measurement`,
+		"keys: many":               `line 1: keys="many" is not an integer`,
+		"keys:":                    "line 1: keys must have a single value",
+		"keys: {a: 1}":             "line 1: keys must have a single value",
+		"keys: [5, 6]":             "line 1: keys must have a single value; to compare several, use --vary keys=5,6",
+		"chunk-size@2: 1":          "line 1: chunk-size@2=1 ",
+		"storage@2: wal":           "line 1: storage@2 cannot name nodes",
+		"options: {a: 1}":          "line 1: options must be a list",
+		"recovery: [a]":            "line 1: recovery must be a sentence",
+		"recovery: a\nrecovery: b": "line 2: give recovery only once",
+		"fixed: {keys: 5}":         `line 1: "fixed" belongs in an experiment`,
 	} {
 		file := presetFile(t, source)
 		code, _, stderr := raftbench(t.Context(), "run", "--preset", file)
 		assert.Equal(t, exitUsage, code, source)
 		assert.Contains(t, stderr, file+": "+want)
+	}
+}
+
+func TestErrorsInTheOptionsOfAPreset(t *testing.T) {
+	for entry, want := range map[string]string{
+		"append-count":                                       "an option must be a mapping",
+		"{name: A, setings: [linger]}":                       `an option has no key "setings" (did you mean settings?)`,
+		"{name: A, settings: linger}":                        "the settings of an option must be a list",
+		"{name: A}":                                          "an option needs the list of the settings",
+		"{settings: [linger]}":                               `an option needs either "name", or "in"`,
+		"{name: A, settings: [lingr]}":                       `unknown setting "lingr" (did you mean linger?)`,
+		"{name: A, settings: [linger@2]}":                    "an option stands for a setting on all nodes",
+		"{name: A, settings: [batch-size], unit: ms}":        `unit "ms" of A does not fit batch-size`,
+		"{name: A, settings: [batch-size, batch-count]}":     "A cannot stand for both batch-size and batch-count",
+		"{name: A, settings: [batch-count], min: 3, max: 2}": "min=3 must be between 0 and max=2",
+		"{name: A, settings: [batch-size], unit: x, max: 2}": `min and max have no effect with unit "x"`,
+		"{in: A, settings: [linger], unit: ms}":              `unit, min and max have no effect with "in"`,
+		"{name: A, settings: [linger], needs: batching=x}":   `needs "batching=x" must have the form SETTING=VALUE`,
+	} {
+		_, err := experiment.LoadPreset(presetFile(t, "keys: 5\noptions:\n  - "+entry), experiment.NewRegistry())
+		assert.ErrorContains(t, err, "line 3: "+want, entry)
 	}
 }
 

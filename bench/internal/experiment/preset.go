@@ -1,6 +1,7 @@
 package experiment
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strconv"
@@ -31,17 +32,23 @@ func (list Presets) Resolve(flags []string) Presets {
 	return resolved
 }
 
-// replacedSettings returns the names of those of a preset's settings that the winners also give, in alphabetical
-// order.
-func replacedSettings(settings map[string]string, winners []string) []string {
-	names := map[string]bool{}
-	for key := range settings {
-		name := setting.NameOf(key)
-		if slices.ContainsFunc(winners, func(winner string) bool { return setting.NameOf(winner) == name }) {
-			names[name] = true
+// replacedSettings returns those of a preset's values whose settings the winners also give.
+func replacedSettings(settings map[string]string, winners []string) map[string]string {
+	replaced := maps.Clone(settings)
+	maps.DeleteFunc(replaced, func(key, _ string) bool {
+		return !slices.ContainsFunc(winners, func(winner string) bool { return setting.NameOf(winner) == setting.NameOf(key) })
+	})
+	return replaced
+}
+
+// replacedValue returns the value that the last preset with a setting has for a key that a flag gives, or "".
+func (list Presets) replacedValue(key string) string {
+	for _, p := range slices.Backward(list) {
+		if value := cmp.Or(p.Replaced[key], p.Replaced[setting.NameOf(key)]); value != "" {
+			return value
 		}
 	}
-	return slices.Sorted(maps.Keys(names))
+	return ""
 }
 
 // remainderOf returns what is left of a key once the winners have taken their nodes, and whether anything
@@ -158,6 +165,15 @@ func (e *Experiment) SetPresets(list Presets) error {
 		}
 	}
 	return nil
+}
+
+// Presets returns the presets of the experiment in a new slice, as a run records them.
+func (m *Matrix) Presets() Presets {
+	presets := slices.Clone(m.experiment.Presets)
+	for i := range presets {
+		presets[i].HasEvents = m.HasEvents()
+	}
+	return presets
 }
 
 // varies reports whether the experiment's variants differ in a setting. An axis may have only one value.

@@ -47,46 +47,65 @@ func readPreset(name string) ([]byte, error) {
 }
 
 func parsePreset(source []byte, name string, targets *driver.Registry) (results.Preset, error) {
-	settings, err := parsePresetSettings(source, targets)
+	preset, err := parsePresetLines(source, targets)
 	if err != nil {
 		return results.Preset{}, &results.UsageError{Where: name, Err: err}
 	}
-	preset := results.Preset{Preset: request.Preset{Name: name, Settings: settings}}
+	preset.Name = name
 	firstLine, _, _ := strings.Cut(string(source), "\n")
 	if comment, ok := strings.CutPrefix(firstLine, "#"); ok {
 		preset.Description = strings.TrimSuffix(strings.TrimSpace(comment), ".")
 	}
-	return preset, nil
+	return results.Preset{Preset: preset}, nil
 }
 
-func parsePresetSettings(source []byte, targets *driver.Registry) (map[string]string, error) {
+func parsePresetLines(source []byte, targets *driver.Registry) (request.Preset, error) {
+	preset := request.Preset{Settings: map[string]string{}}
 	decoder := yaml.NewDecoder(bytes.NewReader(source))
 	var root yaml.Node
 	switch err := decoder.Decode(&root); {
 	case errors.Is(err, io.EOF):
-		return nil, errors.New("the preset is empty")
+		return preset, errors.New("the preset is empty")
 	case err != nil:
-		return nil, err
+		return preset, err
 	case !errors.Is(decoder.Decode(new(yaml.Node)), io.EOF):
-		return nil, errors.New("found a second YAML document; use one file for each preset")
+		return preset, errors.New("found a second YAML document; use one file for each preset")
 	case root.Content[0].Kind != yaml.MappingNode:
-		return nil, fmt.Errorf(`line %d: expected lines of the form "SETTING: VALUE"`, root.Content[0].Line)
+		return preset, fmt.Errorf(`line %d: expected lines of the form "SETTING: VALUE"`, root.Content[0].Line)
 	}
 
-	settings := map[string]string{}
 	for pair := range slices.Chunk(root.Content[0].Content, 2) {
-		key := pair[0]
-		value, err := presetValue(key.Value, pair[1], targets)
-		if err != nil {
-			return nil, fmt.Errorf("line %d: %w", key.Line, err)
+		if err := addToPreset(&preset, pair[0], pair[1], targets); err != nil {
+			return preset, err
 		}
-		if earlier, ok := settings[key.Value]; ok {
-			return nil, fmt.Errorf("line %d: %s=%s conflicts with %[2]s=%[4]s; give each setting only once",
-				key.Line, key.Value, value, earlier)
-		}
-		settings[key.Value] = value
 	}
-	return settings, nil
+	return preset, nil
+}
+
+// addToPreset adds one key of a file with its value. An error begins with its line.
+func addToPreset(p *request.Preset, key, n *yaml.Node, targets *driver.Registry) (err error) {
+	switch {
+	case key.Value == "options" && p.Options != nil, key.Value == "recovery" && p.Recovery != "":
+		return fmt.Errorf("line %d: give %s only once", key.Line, key.Value)
+	case key.Value == "options":
+		p.Options, err = parseOptions(n, targets)
+		return err
+	case key.Value == "recovery":
+		if n.Decode(&p.Recovery) != nil || p.Recovery == "" {
+			return fmt.Errorf("line %d: recovery must be a sentence", key.Line)
+		}
+		return nil
+	}
+	value, err := presetValue(key.Value, n, targets)
+	if err != nil {
+		return fmt.Errorf("line %d: %w", key.Line, err)
+	}
+	if earlier, ok := p.Settings[key.Value]; ok {
+		return fmt.Errorf("line %d: %s=%s conflicts with %[2]s=%[4]s; give each setting only once",
+			key.Line, key.Value, value, earlier)
+	}
+	p.Settings[key.Value] = value
+	return nil
 }
 
 // presetValue validates the value of one setting, and returns it in canonical form.

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"raftlab/bench/internal/option"
 	"raftlab/internal/printable"
 )
 
@@ -59,6 +60,10 @@ type Preset struct {
 	Description string `json:"description,omitempty"`
 	// Settings holds values in canonical form.
 	Settings map[string]string `json:"settings"`
+	// Options are what the users of the software that it imitates can change, if it imitates any.
+	Options option.List `json:"options,omitempty"`
+	// Recovery is a sentence on how that software recovers from faults differently than raftkv, or "".
+	Recovery string `json:"recovery,omitempty"`
 }
 
 // Setting is what one flag does to a setting of the cluster or the load.

@@ -1,12 +1,15 @@
 package results
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/option"
 	"raftlab/bench/internal/request"
 	"raftlab/internal/printable"
+	"raftlab/kv/setting"
 )
 
 // Preset is a file of settings that was given with --preset, and what became of them.
@@ -15,12 +18,14 @@ type Preset struct {
 	// skipped ones.
 	request.Preset
 
-	// Replaced names the settings that a later preset or a flag also gives, for all nodes or for some.
-	Replaced []string `json:"replaced,omitempty"`
+	// Replaced has its own values of the settings that a later preset or a flag also gives, for all nodes or for some.
+	Replaced map[string]string `json:"replaced,omitempty"`
 	// Skipped holds the settings that have no effect, with one entry for each reason.
 	Skipped []Skipped `json:"skipped,omitempty"`
 	// FixedAxes lists the keys of Settings that the experiment would otherwise have varied.
 	FixedAxes []string `json:"fixed_axes,omitempty"`
+	// HasEvents reports that the run injects events, so that Recovery is a caveat.
+	HasEvents bool `json:"has_events,omitempty"`
 }
 
 // Skip moves a setting from p.Settings to p.Skipped.
@@ -38,7 +43,11 @@ func (p *Preset) Skip(key, reason string) {
 // replaced, the description may no longer be true, so the title names that setting instead.
 func (p *Preset) Title() string {
 	if len(p.Replaced) > 0 {
-		return printable.Line(p.Name + ", except for " + humanize.List(p.Replaced))
+		names := map[string]bool{}
+		for key := range p.Replaced {
+			names[setting.NameOf(key)] = true
+		}
+		return printable.Line(p.Name + ", except for " + humanize.List(slices.Sorted(maps.Keys(names))))
 	}
 	if p.Description == "" {
 		return printable.Line(p.Name)
@@ -56,6 +65,9 @@ func (p *Preset) Caveats() string {
 	if len(p.FixedAxes) > 0 {
 		sentences = append(sentences, "It fixes "+strings.Join(p.FixedAxes, ", ")+", which the experiment would vary.")
 	}
+	if p.HasEvents && p.Recovery != "" {
+		sentences = append(sentences, p.Recovery)
+	}
 	return printable.Line(strings.Join(sentences, " "))
 }
 
@@ -65,4 +77,13 @@ func (p *Preset) Summary() string {
 		return p.Title() + ". " + caveats
 	}
 	return p.Title()
+}
+
+// OptionsOf returns the options of some presets. Those of a later one come first, and so take precedence.
+func OptionsOf(presets []Preset) option.List {
+	var options option.List
+	for _, p := range slices.Backward(presets) {
+		options = append(options, p.Options...)
+	}
+	return options
 }

@@ -58,7 +58,7 @@ func NewRun(e *experiment.Experiment, m *experiment.Matrix) *results.Run {
 			Metric:        e.Metric,
 		},
 		Design:  m.Design,
-		Presets: slices.Clone(e.Presets),
+		Presets: m.Presets(),
 		Skipped: slices.Clone(m.Skipped),
 		Trials:  []results.Trial{},
 	}

@@ -24,3 +24,18 @@ inflight-messages: 512
 inflight-read-rounds: 1
 # A follower starts an election only after its timeout: tickElection in go.etcd.io/raft.
 failure-detector: timeout
+
+recovery: >-
+  Recovery is raftkv's, whereas etcd's snapshot is its whole database file, with history and free
+  pages, so a real catch-up can take several times as long.
+
+# What --explain may recommend: the flags in embed/config.go, and the kernel's buffers. etcd has no
+# options for its transport.
+options:
+  - {name: --max-request-bytes, settings: [max-request-size], unit: B}
+  - {name: --snapshot-catchup-entries, settings: [log-retention], unit: entries}
+  - {name: --snapshot-count, settings: [snapshot-threshold-size], unit: entries}
+  - {name: --heartbeat-interval, settings: [tick], unit: ms, min: 1}
+  # It must also be at least five heartbeat intervals.
+  - {name: --election-timeout, settings: [election-ticks], unit: ms, min: 5, max: 50000}
+  - {name: tcp_wmem/tcp_rmem, settings: [tcp-buffer], unit: B}

@@ -1,0 +1,105 @@
+package experiment
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/option"
+	"raftlab/bench/internal/param"
+	"raftlab/internal/cli"
+	"raftlab/internal/printable"
+	"raftlab/kv/setting"
+)
+
+// optionKeys are the keys of an entry under "options" in a preset.
+var optionKeys = []string{"name", "in", "settings", "needs", "unit", "min", "max"}
+
+// parseOptions parses the section "options" of a preset. An error begins with its line.
+func parseOptions(section *yaml.Node, targets *driver.Registry) (option.List, error) {
+	if section.Kind != yaml.SequenceNode || len(section.Content) == 0 {
+		return nil, fmt.Errorf(`line %d: options must be a list of entries such as `+
+			`"- {name: MaxAppendEntries, settings: [append-count]}"`, section.Line)
+	}
+	var options option.List
+	for _, entry := range section.Content {
+		o, err := parseOption(entry, targets)
+		if err != nil {
+			return nil, fmt.Errorf("line %d: %w", entry.Line, err)
+		}
+		options = append(options, o)
+	}
+	return options, nil
+}
+
+func parseOption(entry *yaml.Node, targets *driver.Registry) (option.Option, error) {
+	var o option.Option
+	if entry.Kind != yaml.MappingNode {
+		return o, fmt.Errorf("an option must be a mapping with the keys %s", strings.Join(optionKeys, ", "))
+	}
+	for pair := range slices.Chunk(entry.Content, 2) {
+		if key := pair[0].Value; !slices.Contains(optionKeys, key) {
+			return o, fmt.Errorf("an option has no key %q%s; its keys are %s",
+				key, cli.DidYouMean(key, optionKeys), strings.Join(optionKeys, ", "))
+		}
+	}
+	if entry.Decode(&o) != nil {
+		return o, errors.New("the settings of an option must be a list, min and max numbers, and the others text")
+	}
+	for _, text := range []*string{&o.Name, &o.Place, &o.Unit} { // reports print them
+		*text = printable.Line(*text)
+	}
+	if o.Needs != "" {
+		key, value, _ := strings.Cut(o.Needs, "=")
+		value, err := canonical(targets, key, value)
+		if err != nil {
+			return o, fmt.Errorf("needs %q must have the form SETTING=VALUE: %w", o.Needs, err)
+		}
+		o.Needs = key + "=" + value
+	}
+	return o, checkOption(o, targets)
+}
+
+func checkOption(o option.Option, targets *driver.Registry) error {
+	hasRange := o.Min != 0 || o.Max != 0
+	switch {
+	case (o.Name == "") == (o.Place == ""):
+		return errors.New(`an option needs either "name", or "in" for settings that the user's own code decides`)
+	case len(o.Settings) == 0:
+		return errors.New("an option needs the list of the settings for which it stands")
+	case o.Name == "" && (o.Unit != "" || hasRange):
+		return errors.New(`unit, min and max have no effect with "in", because each setting keeps its own`)
+	case hasRange && !o.Converts():
+		return fmt.Errorf("min and max have no effect with unit %q, to which no setting converts", o.Unit)
+	case !(o.Min >= 0 && (o.Max == 0 || o.Max >= o.Min)):
+		return fmt.Errorf("min=%v must be between 0 and max=%v", o.Min, o.Max)
+	}
+
+	defaults := DefaultSettings(targets)
+	var first setting.Setting
+	for i, name := range o.Settings {
+		s, err := defaults.Lookup(name)
+		if err != nil {
+			return err
+		}
+		if i == 0 {
+			first = s
+		}
+		if name == param.ElectionTicks.Name { // as an option, it is a time
+			s, _ = defaults.Lookup(param.Tick.Name)
+		}
+		switch {
+		case setting.IsPerNode(name):
+			return fmt.Errorf("an option stands for a setting on all nodes; write %s instead of %s", setting.NameOf(name), name)
+		case o.Name != "" && i > 0 && s.GoType() != first.GoType():
+			return fmt.Errorf("%s cannot stand for both %s and %s, whose units differ", o.Name, first.Name, name)
+		case o.Name != "" && o.Converts() && len(s.Values) == 0 && s.Set("1"+o.Unit) != nil:
+			return fmt.Errorf("unit %q of %s does not fit %s, whose values look like %s", o.Unit, o.Name, name, s.String())
+		}
+	}
+	return nil
+}
