@@ -27,7 +27,7 @@ func (p *preparedRun) screen(ctx context.Context, progress *progressPrinter) err
 		observer := screeningObserver{Observer: progress, isQuiet: rounds > 1}
 		if rounds == 1 {
 			progress.Notify("measuring the load as it is")
-		} else if changes := round.Plan().Trials(); changes > 0 {
+		} else if changes := round.Plan().Trials(); changes > 1 {
 			progress.Notify("trying " + humanize.Plural(changes, "change"))
 		}
 		config := p.config

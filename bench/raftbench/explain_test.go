@@ -31,6 +31,9 @@ type bottleneck struct {
 // bottleneckFlags make a trial cheap, and independent of the speed of the machine.
 const bottleneckFlags = "--cores 0 --seed 1 --link-delay 10ms --keys 8 --warmup 200ms -d 500ms --repetitions 4"
 
+// serialLoop gives each proposal its own fsync.
+const serialLoop = "--storage wal --raft-loop serial --disk-delay 20ms -d 1s"
+
 var bottlenecks = []bottleneck{
 	{limit: "admission-bytes", planted: "4KiB", relaxed: "16KiB", flags: "-c 4 --value-size 2KiB"},
 	{
@@ -42,11 +45,8 @@ var bottlenecks = []bottleneck{
 		limit: "attempt-timeout", planted: "25ms", relaxed: "100ms",
 		flags: "--op get --rate 110 --arrivals even --inflight-read-rounds 1 -d 2s",
 	},
-	{limit: "batch-count", planted: "1", relaxed: "4", flags: "-c 8 --preset hashicorp-raft --disk-delay 20ms -d 1s"},
-	{
-		limit: "batch-size", planted: "1KiB", relaxed: "4KiB",
-		flags: "-c 8 --value-size 1KiB --preset hashicorp-raft --disk-delay 20ms -d 1s",
-	},
+	{limit: "batch-count", planted: "1", relaxed: "4", flags: "-c 8 " + serialLoop},
+	{limit: "batch-size", planted: "1KiB", relaxed: "4KiB", flags: "-c 8 --value-size 1KiB " + serialLoop},
 	{limit: "chunk-size", planted: "1KiB", relaxed: "4KiB", flags: "-c 1 --value-size 1KiB --peer-transport unary"},
 	{limit: "grpc-window", planted: "64KiB", relaxed: "256KiB", flags: "-c 1 --value-size 128KiB"},
 	{
@@ -143,7 +143,8 @@ func TestExplainFindsPlantedBottleneck(t *testing.T) {
 // and print a valid command that applies it.
 func checkRecommendation(t *testing.T, dir, stdout string, remedy *answer.VariantSummary) {
 	t.Helper()
-	conclusion := regexp.MustCompile(`(Use|Try) ` + regexp.QuoteMeta(remedy.Name) + `, .*?\. `).FindString(unwrap(stdout))
+	conclusion := regexp.MustCompile(`(Use|Try) ` + regexp.QuoteMeta(remedy.Key[0].Flag()) + `.*?\. It `).
+		FindString(unwrap(stdout))
 	require.NotEmpty(t, conclusion, stdout)
 	t.Log(conclusion)
 	commands := findAll(regexp.MustCompile(`Next bottleneck +\S+ (.*)`), stdout)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 
@@ -117,7 +118,7 @@ func TestTheCommandOfARemedyGivesItsSettings(t *testing.T) {
 	for _, args := range loadsToExplain(t) {
 		r := parseRequest(t, strings.Fields(args+" --explain")...).Without("topology")
 		load := expandRequest(t, r)
-		m, _ := load.WithChanges(load.Variants[0].Changes(counters))
+		m, _ := load.WithChanges(slices.Concat(load.Reversals(), load.Changes(counters)))
 		require.Greater(t, len(m.Variants), 10, args)
 		for _, v := range m.Measured()[1:] {
 			if v.Change.Role == setting.RoleTuning {

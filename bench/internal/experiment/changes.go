@@ -4,13 +4,16 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 
+	"raftlab/bench/internal/option"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
 	"raftlab/kv/setting"
 	"raftlab/transport"
 )
 
-// The factors by which [Variant.Changes] varies a number. Doubling a limit often changes nothing, because
+// The factors by which [Matrix.Changes] varies a number. Doubling a limit often changes nothing, because
 // what it limits comes in large pieces.
 const (
 	limitFactor    = 4
@@ -43,19 +46,33 @@ func Combine(changes []Change) Change {
 	return all
 }
 
-// Changes returns what might improve a variant of raftkv, given the counters of one of its trials. They
-// follow from the declarations of the settings, and give up no guarantee. Some may be infeasible.
-func (v *Variant) Changes(counters map[string]uint64) []Change {
+// Changes returns what might improve the first variant, which must be of raftkv, given the counters of one of its
+// trials. They follow from the declarations of the settings. Only the one with [setting.RoleGuarantee] gives up
+// anything. Some may be infeasible.
+func (m *Matrix) Changes(counters map[string]uint64) []Change {
+	v := &m.Variants[0]
+	options := results.OptionsOf(m.experiment.Presets)
 	var changes []Change
 	add := func(role setting.Role, fields Fields, relaxes bool) {
-		if len(fields) > 0 {
+		isChoice := role == setting.RoleTuning || role == setting.RoleGuarantee
+		if isChoice && !options.Allows(fields.Map(), v.Config) {
+			role = setting.RoleDesign
+		}
+		isSame := func(c Change) bool { return maps.Equal(c.Fields.Map(), fields.Map()) } // one option, several settings
+		if len(fields) > 0 && !slices.ContainsFunc(changes, isSame) {
 			changes = append(changes, Change{Fields: fields, Role: role, Relaxes: relaxes})
 		}
 	}
 	for _, s := range raftkvSettings() {
 		switch {
+		case s.Name == param.DiskDelayP99.Name:
+		case s.Name == param.DiskDelay.Name: // a faster disk keeps the shape of its distribution
+			tail := v.relaxed(param.DiskDelayP99.Name, hardwareFactor)
+			add(s.Role, append(v.relaxed(s.Name, hardwareFactor), tail...), true)
 		case s.Role == setting.RoleHardware:
 			add(s.Role, v.relaxed(s.Name, hardwareFactor), true)
+		case s.Name == param.ElectionTicks.Name && v.HasNeedlessElection(counters):
+			add(s.Role, v.relaxedOption(options, s.Name, limitFactor), false)
 		case s.Role != setting.RoleTuning && s.Role != setting.RoleDesign:
 		case len(s.Values) > 0:
 			for _, value := range s.ValuesFromDefault() { // of those that measure alike, the first is recommended
@@ -66,12 +83,36 @@ func (v *Variant) Changes(counters map[string]uint64) []Change {
 		// A trial has no counters if it has failed, or if a node has exited.
 		case hasCounted(s, counters), len(counters) == 0 && len(s.Limit) > 0:
 			// A shorter linger restricts less, but a shorter timeout more, so no wait is combined with others.
-			add(s.Role, v.relaxed(s.Name, limitFactor), !s.IsDuration())
-			add(s.Role, v.relaxed(s.Name, 1.0/limitFactor), false)
+			add(s.Role, v.relaxedOption(options, s.Name, limitFactor), !s.IsDuration())
+			add(s.Role, v.relaxedOption(options, s.Name, 1.0/limitFactor), false)
 		}
 	}
 	if v.Settings.Load.MaxClients == 0 { // otherwise the load adds clients itself
 		add(setting.RoleLoad, v.relaxed("clients", hardwareFactor), false)
+	}
+	return changes
+}
+
+// Reversals returns a change for each flag that tunes the first variant, which restores the value of the presets,
+// or else the default. Users can make these changes whatever their software is, because they have made the opposite.
+func (m *Matrix) Reversals() []Change {
+	e, v := m.experiment, &m.Variants[0]
+	defaults := DefaultSettings(e.targets)
+	options := results.OptionsOf(e.Presets)
+	var changes []Change
+	for _, f := range e.Fixed {
+		s, _ := v.Settings.lookup(f.Key)
+		usual := Field{Key: f.Key, Value: cmp.Or(e.Presets.replacedValue(f.Key), defaults.Get(setting.NameOf(f.Key)))}
+		if e.Origins[f.Key] != FromFlag || s.Role != setting.RoleTuning || !v.uses(f.Key) || usual == f {
+			continue
+		}
+		o, _ := options.For(f.Key, v.Config)
+		isSameOption := func(c Change) bool { return o.Name != "" && slices.Contains(o.Settings, c.Name()) }
+		if i := slices.IndexFunc(changes, isSameOption); i >= 0 {
+			changes[i].Fields = append(changes[i].Fields, usual)
+		} else {
+			changes = append(changes, Change{Fields: Fields{usual}, Role: setting.RoleTuning})
+		}
 	}
 	return changes
 }
@@ -93,6 +134,25 @@ func (v *Variant) relaxed(name string, factor float64) Fields {
 		s, _ := v.Settings.lookup(key)
 		if value := s.Relaxed(factor); value != "" {
 			fields = append(fields, Field{Key: key, Value: v.Settings.inGivenUnit(key, value)})
+		}
+	}
+	return fields
+}
+
+// relaxedOption is like [Variant.relaxed], but if the setting is a named option of a preset, it stays within the range
+// of that option, and gives its other settings the same values.
+func (v *Variant) relaxedOption(options option.List, name string, factor float64) Fields {
+	o, _ := options.For(name, v.Config)
+	if o.Name == "" {
+		return v.relaxed(name, factor)
+	}
+	var fields Fields
+	for _, f := range v.relaxed(name, factor) {
+		value := o.Clamp(param.NewField(f.Key, f.Value), v.Config)
+		for _, other := range o.Settings {
+			if key := other + strings.TrimPrefix(f.Key, name); v.uses(key) {
+				fields = append(fields, Field{Key: key, Value: value})
+			}
 		}
 	}
 	return fields

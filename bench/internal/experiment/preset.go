@@ -36,7 +36,8 @@ func (list Presets) Resolve(flags []string) Presets {
 func replacedSettings(settings map[string]string, winners []string) map[string]string {
 	replaced := maps.Clone(settings)
 	maps.DeleteFunc(replaced, func(key, _ string) bool {
-		return !slices.ContainsFunc(winners, func(winner string) bool { return setting.NameOf(winner) == setting.NameOf(key) })
+		name := setting.NameOf(key)
+		return !slices.ContainsFunc(winners, func(winner string) bool { return setting.NameOf(winner) == name })
 	})
 	return replaced
 }

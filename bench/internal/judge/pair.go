@@ -8,6 +8,7 @@ import (
 	"raftlab/bench/internal/design"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/xslices"
+	"raftlab/kv/setting"
 )
 
 // decidingPair returns the value of [answer.Result.Pair] for a result whose rows are complete. It is the only function
@@ -40,12 +41,17 @@ func pairCandidates(run *results.Run, r *answer.Result) []answer.Comparison {
 		return []answer.Comparison{*baseline.Defeat}
 	}
 
-	// No setting beats the baseline. Better hardware then says more about it than a loser does.
-	var hardware, lossesToBaseline, otherLosses, measured []answer.Comparison
+	// No setting beats the baseline. What else helps then says more about it than a loser does.
+	var timeouts, hardware, loads, lossesToBaseline, otherLosses, measured []answer.Comparison
 	rivals := rivalsOf(r)
 	for _, c := range rivals {
-		if gain := c.ClearGain(); gain != nil && run.Variant(c.Variant).ChangesHardware() {
+		switch v, gain := run.Variant(c.Variant), c.ClearGain(); {
+		case run.AvoidsElections(v):
+			timeouts = append(timeouts, c)
+		case gain != nil && v.Changes(setting.RoleHardware):
 			hardware = append(hardware, *gain)
+		case gain != nil && v.Changes(setting.RoleLoad):
+			loads = append(loads, *gain)
 		}
 		if c.Ratio.N > 0 {
 			measured = append(measured, c)
@@ -58,7 +64,7 @@ func pairCandidates(run *results.Run, r *answer.Result) []answer.Comparison {
 			otherLosses = append(otherLosses, *row.Defeat)
 		}
 	}
-	for _, candidates := range [][]answer.Comparison{hardware, lossesToBaseline, otherLosses, measured} {
+	for _, candidates := range [][]answer.Comparison{timeouts, hardware, loads, lossesToBaseline, otherLosses, measured} {
 		if len(candidates) > 0 {
 			return candidates
 		}

@@ -11,13 +11,15 @@ import (
 // failed, any variant will do that is reliable and not beaten, although it may not be known as the best.
 func (j *judge) findRemedy(r *answer.Result) string {
 	if r.Baseline == j.group.Baseline {
-		if r.Avoids(r.Baseline) && !r.Avoids(r.Pair.Variant) && r.Pair.ClearGain() != nil {
+		isBetter := r.Avoids(r.Baseline) && !r.Avoids(r.Pair.Variant) && r.Pair.ClearGain() != nil
+		if isBetter || r.Pair != nil && j.Run.AvoidsElections(j.Run.Variant(r.Pair.Variant)) {
 			return r.Pair.Variant
 		}
 		return ""
 	}
 	unbeaten := answer.VariantsOf(r.UndecidedFor(
-		answer.ReasonImprecise, answer.ReasonRivalUnknown, answer.ReasonTradeOff, answer.ReasonNotComparable))
+		answer.ReasonImprecise, answer.ReasonRivalUnknown, answer.ReasonTradeOff, answer.ReasonNotComparable,
+		answer.ReasonUnexercised))
 	for _, id := range append([]string{r.Best}, r.Variants()...) {
 		isContestant := r.Recommends(id) || slices.Contains(unbeaten, id)
 		if isContestant && analysis.CheckReliable(j.Samples(id)) == nil {

@@ -16,6 +16,9 @@ import (
 // maxFailedStarts is the number of consecutive trials that may fail to start before the run stops.
 const maxFailedStarts = 3
 
+// ErrAllFailed is wrapped by the error that ends a run in which no variant is worth another trial.
+var ErrAllFailed = errors.New("every variant has failed")
+
 // failures remembers what has failed in a run, so that it is not tried over and over.
 type failures struct {
 	matrix *experiment.Matrix
@@ -35,7 +38,7 @@ func (f *failures) checkAll() error {
 		if !failed {
 			return nil
 		}
-		first = cmp.Or(first, fmt.Errorf("every variant has failed: %s", message))
+		first = cmp.Or(first, fmt.Errorf("%w: %s", ErrAllFailed, message))
 	}
 	return first
 }

@@ -40,14 +40,14 @@ func (l List) Instruction(change param.Key, config map[string]string) string {
 			clauses = append(clauses, first.order)
 			continue
 		}
-		clause := "use " + first.label
+		words := []string{"use", first.label}
 		for ; len(steps) > 0 && steps[0].order == "" && steps[0].place == first.place; steps = steps[1:] {
-			clause += " " + steps[0].label
+			words = append(words, steps[0].label)
 		}
 		if first.place != "" {
-			clause += " in " + first.place
+			words = append(words, "in", first.place)
 		}
-		clauses = append(clauses, clause)
+		clauses = append(clauses, strings.Join(words, " "))
 	}
 	return humanize.List(clauses)
 }

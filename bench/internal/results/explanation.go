@@ -3,6 +3,9 @@ package results
 import (
 	"slices"
 
+	"raftlab/bench/internal/eventscript"
+	"raftlab/bench/internal/param"
+	"raftlab/bench/internal/xslices"
 	"raftlab/kv/setting"
 )
 
@@ -22,7 +25,8 @@ func (e *Explanation) HasTried(name string) bool { return e != nil && slices.Con
 
 // Change says how a generated variant differs from its baseline. Its new values are [Variant.Params].
 type Change struct {
-	// Role is that of the changed settings, or [setting.RoleHardware] if any of them has that role.
+	// Role is that of the changed settings, or [setting.RoleHardware] if any of them has that role. It is
+	// [setting.RoleDesign] for those that the software which a preset imitates has no option for.
 	Role setting.Role `json:"role"`
 	// Obsolete lists the keys that the user has given, and that have no effect after the change.
 	Obsolete []string `json:"obsolete,omitempty"`
@@ -32,7 +36,37 @@ type Change struct {
 // design shows what limits a system, but is not a setting that its user could choose.
 func (v *Variant) IsAdvisable() bool { return v.Change == nil || v.Change.Role == setting.RoleTuning }
 
-// ChangesHardware reports whether the variant was generated to show what other hardware would gain.
-func (v *Variant) ChangesHardware() bool {
-	return v.Change != nil && v.Change.Role == setting.RoleHardware
+// Changes reports whether the variant was generated to show the effect of a change with the given role.
+func (v *Variant) Changes(role setting.Role) bool { return v.Change != nil && v.Change.Role == role }
+
+// HasNeedlessElection reports whether the counters of one of the variant's trials show an election, although no event
+// has stopped, partitioned or replaced the leader.
+func (v *Variant) HasNeedlessElection(counters map[string]uint64) bool {
+	events := param.Events.Of(v.Config)
+	isNeeded := events.IsAboutDowntime(param.Nodes.Of(v.Config)) || events.HasAction(eventscript.ActionTransferLeadership)
+	return counters[CounterElections] > 0 && !isNeeded
+}
+
+// AvoidsElections reports whether a variant has a longer election timeout, and none of the needless elections of its
+// baseline in any of its trials.
+func (r *Run) AvoidsElections(v *Variant) bool {
+	if !v.Changes(setting.RoleGuarantee) {
+		return false
+	}
+	baseline := r.Variant(r.Design.GroupOf(v.ID).Baseline)
+	hasElection := func(t *Trial) bool { return baseline.HasNeedlessElection(t.Counters) }
+	isCalm := func(t *Trial) bool { return t.Outcome == OutcomeOK && t.Counters != nil && !hasElection(t) }
+	trials := r.TrialsOf(v.ID, TrialMeasured)
+	return len(trials) > 0 && xslices.All(trials, isCalm) &&
+		slices.ContainsFunc(r.TrialsOf(baseline.ID, TrialMeasured), hasElection)
+}
+
+// LabelOfChange names a change of the run's baseline as the user's software would; see [option.List.Label].
+func (r *Run) LabelOfChange(change param.Key) string {
+	return OptionsOf(r.Presets).Label(change, r.Variants[0].Config)
+}
+
+// InstructionFor is like [Run.LabelOfChange] for [option.List.Instruction].
+func (r *Run) InstructionFor(change param.Key) string {
+	return OptionsOf(r.Presets).Instruction(change, r.Variants[0].Config)
 }

@@ -22,6 +22,9 @@ const minNotableFailureShare = 0.05
 func NotableFailures(run *results.Run) []answer.Failures {
 	var all []answer.Failures
 	for _, v := range run.MeasuredVariants() {
+		if !v.IsAdvisable() { // it is only a row, and no result rests on it
+			continue
+		}
 		f := answer.Failures{Variant: v.ID}
 		var failed, total uint64
 		for _, t := range run.TrialsOf(v.ID, results.TrialMeasured) {

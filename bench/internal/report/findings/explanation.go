@@ -28,6 +28,7 @@ var changeKinds = []struct {
 	name string
 }{
 	{role: setting.RoleTuning, name: "settings"},
+	{role: setting.RoleGuarantee, name: "timeout"},
 	{role: setting.RoleDesign, name: "design"},
 	{role: setting.RoleHardware, name: "hardware"},
 	{role: setting.RoleLoad, name: "load"},
@@ -36,37 +37,93 @@ var changeKinds = []struct {
 // OfExplanation words the run of --explain.
 func OfExplanation(r *report.Report) report.Findings {
 	result := &r.Answer.Results[0]
-	// If the load fails as it is, the usual words name the variants that can handle it.
-	ranksChanges := result.Baseline == r.Run.Design.Groups[0].Baseline && result.Confidence > 0
 	f := newFindings(r, func(*answer.Result) string { return Conclude(r, result) })
-	if try := suggestTrying(r, result); try != "" {
-		usual := f.Results[0]
-		f.Results[0] = doc.Conclusion{Text: try, Remarks: append([]string{usual.Text}, usual.Remarks...)}
-	}
 	if result.Remedy != "" {
 		next := NextRequest(r.Run.Request, r.Run.Variant(result.Remedy))
 		f.Next = doc.Command{Purpose: "Next bottleneck", Line: next.String()}
 	} else {
 		f.Repetitions = suggestRepetitions(r)
 	}
-	if ranksChanges {
-		f.Results[0] = doc.Conclusion{ // the table and its notes have the other changes
-			Text:    concludeExplanation(r, result),
-			Remarks: xslices.Without([]string{describeBaseline(r, result), advice.ExplainSnapshots(r, *result)}, ""),
-		}
-		t := changesTable(r, result)
-		f.Tables = []doc.Table{t}
-		f.Lead = doc.InFull(t)
+
+	var text string
+	var remarks []string
+	var t doc.Table
+	switch {
+	case result.Row(r.Run.Design.Groups[0].Baseline).Advice == answer.Failed:
+		text, remarks, t = concludeFailingLoad(r, result), describeLimits(r, result), curesTable(r, result)
+	case result.Baseline == r.Run.Design.Groups[0].Baseline && result.Confidence > 0:
+		text, t = concludeExplanation(r, result), changesTable(r, result)
+		remarks = []string{offerTimeout(r, result), describeBaseline(r, result), advice.ExplainSnapshots(r, *result)}
+	default: // the usual words say why nothing can be ranked
+		return f
 	}
+	f.Results[0] = doc.Conclusion{Text: text, Remarks: xslices.Without(remarks, "")}
+	f.Tables = []doc.Table{t}
+	f.Lead = doc.InFull(t)
 	return f
 }
 
-// suggestTrying names a remedy for a failing load, unless the advice does.
-func suggestTrying(r *report.Report, result *answer.Result) string {
-	if result.Remedy == "" || result.Recommends(result.Remedy) {
-		return ""
+// changeOf returns the settings in which a variant differs from the baseline, with their notes.
+func changeOf(r *report.Report, id string) param.Key {
+	return r.Run.Variant(id).Key(r.Run.Experiment.Axes...)
+}
+
+// labelOf names that change in the terms of the user's software.
+func labelOf(r *report.Report, id string) string { return r.Run.LabelOfChange(changeOf(r, id)) }
+
+// choiceNoun returns what the user can change: a "setting" of raftkv, or an "option" of other software.
+func choiceNoun(r *report.Report) string {
+	if len(results.OptionsOf(r.Run.Presets)) > 0 {
+		return "option"
 	}
-	return fmt.Sprintf("Try %s, which handled the load in these trials.", r.Variant(result.Remedy).NameInSentence())
+	return "setting"
+}
+
+// concludeFailingLoad names the changes with which a load works: the remedy, and one value of each other setting.
+// Changes of other kinds are named only if no setting will do.
+func concludeFailingLoad(r *report.Report, result *answer.Result) string {
+	for _, kind := range changeKinds {
+		var names, labels []string
+		for _, id := range curesOf(r, result, kind.role) {
+			if name := changeOf(r, id)[0].Name; !slices.Contains(names, name) {
+				names = append(names, name)
+				labels = append(labels, labelOf(r, id))
+			}
+		}
+		switch {
+		case len(labels) == 0:
+		case kind.role == setting.RoleTuning:
+			return "The load fails as it is, but works with " + humanize.Alternatives(labels) + "."
+		default:
+			return fmt.Sprintf("The load fails, and no %s was shown to help. It works with %s (%s).",
+				choiceNoun(r), humanize.Alternatives(labels), kind.name)
+		}
+	}
+	return "The load fails, and no change was shown to help."
+}
+
+// curesOf returns the IDs of the variants that handle the load with a change of one role, beginning with the remedy.
+func curesOf(r *report.Report, result *answer.Result, role setting.Role) []string {
+	ids := append([]string{result.Remedy}, xslices.Without(result.Variants(), result.Remedy)...)
+	return xslices.Filter(ids, func(id string) bool {
+		return r.Variant(id).Variant.Changes(role) && r.Variant(id).Worked() && result.Row(id).Advice != answer.Failed
+	})
+}
+
+// curesTable is the [changesTable] of a load that fails, with which nothing can be compared.
+func curesTable(r *report.Report, result *answer.Result) doc.Table {
+	metric := results.MetricByKey(result.Metric)
+	t := doc.Table{Columns: slices.Concat(doc.TextColumns("kind", "change"), doc.NumberColumns(metric.Name))}
+	t.AddRow("", "baseline", "fails")
+	for _, kind := range changeKinds {
+		for _, id := range curesOf(r, result, kind.role) {
+			t.AddRow(kind.name, labelOf(r, id), tables.MetricCell(r.Variant(id), metric.Key).PlainText())
+		}
+	}
+	if len(t.Rows) == 1 { // otherwise it would only list what has nothing to do with the failure
+		t.Notes = describeOtherAttempts(r, result, nil)
+	}
+	return t
 }
 
 // describeBaseline says what the table cannot.
@@ -83,25 +140,59 @@ func describeBaseline(r *report.Report, result *answer.Result) string {
 
 // concludeExplanation words the deciding pair: the setting to change or, if there is none, what else helps.
 func concludeExplanation(r *report.Report, result *answer.Result) string {
-	const noSetting = "No setting was shown to help"
-	switch pair := result.Pair; {
+	noSetting := "No " + choiceNoun(r) + " was shown to help"
+	pair := result.Pair
+	helpsAs := func(role setting.Role) bool {
+		return pair != nil && pair.ClearGain() != nil && r.Run.Variant(pair.Variant).Changes(role)
+	}
+	switch {
+	case result.Remedy != "" && r.Run.AvoidsElections(r.Run.Variant(result.Remedy)):
+		return describeTimeout(r, pair)
 	case result.Remedy != "" && result.Recommends(result.Remedy):
-		return fmt.Sprintf("Use %s. It %s.", pair.Name, phrase.Change(pair))
+		instruction := r.Run.InstructionFor(changeOf(r, pair.Variant))
+		return fmt.Sprintf("%s. It %s.", phrase.Capitalize(instruction), phrase.Change(pair))
 	case result.Remedy != "":
-		return fmt.Sprintf("Try %s. It %s, but another setting may be better still.", pair.Name, phrase.Change(pair))
+		return fmt.Sprintf("Try %s. It %s, but another %s may be better still.",
+			labelOf(r, pair.Variant), phrase.Change(pair), choiceNoun(r))
 	case result.MainTradeOff() != nil:
-		return advice.StateTradeOff(r, result)
-	case pair != nil && pair.ClearGain() != nil && r.Run.Variant(pair.Variant).ChangesHardware():
-		return fmt.Sprintf("%s, but hardware with %s %s.", noSetting, pair.Name, phrase.Change(pair))
+		row := result.MainTradeOff()
+		return fmt.Sprintf("Trade-off: %s %s, but %s.",
+			labelOf(r, row.Variant), phrase.Change(row.Gain), phrase.Change(row.Loss))
+	case helpsAs(setting.RoleHardware):
+		return fmt.Sprintf("%s, but hardware with %s %s.", noSetting, labelOf(r, pair.Variant), phrase.Change(pair))
+	case helpsAs(setting.RoleLoad):
+		return fmt.Sprintf("%s, but a load with %s %s.", noSetting, labelOf(r, pair.Variant), phrase.Change(pair))
 	}
 	return noSetting + "."
+}
+
+// offerTimeout says what a longer election timeout would do, unless that is the conclusion.
+func offerTimeout(r *report.Report, result *answer.Result) string {
+	for _, c := range changesOf(r, result, setting.RoleGuarantee) {
+		if c.Variant != result.Remedy && r.Run.AvoidsElections(r.Run.Variant(c.Variant)) {
+			return describeTimeout(r, &c)
+		}
+	}
+	return ""
+}
+
+// describeTimeout words a comparison whose variant avoids elections. Its clients may wait longer all the same,
+// because the election replaced a leader that was stuck.
+func describeTimeout(r *report.Report, c *answer.Comparison) string {
+	cost := "slows a real failover"
+	if loss := c.ClearLoss(); loss != nil {
+		cost = phrase.Change(loss) + ", and " + cost
+	} else if gain := c.ClearGain(); gain != nil {
+		cost = phrase.Change(gain) + ", but " + cost
+	}
+	return fmt.Sprintf("To avoid the election, %s. That %s.", r.Run.InstructionFor(changeOf(r, c.Variant)), cost)
 }
 
 // changesOf returns the comparisons of the changes with one role, from the best to the worst.
 func changesOf(r *report.Report, result *answer.Result, role setting.Role) []answer.Comparison {
 	var all []answer.Comparison
 	for _, c := range result.WithoutFailures() {
-		if r.Variant(c.Variant).Variant.Change.Role == role {
+		if r.Variant(c.Variant).Variant.Changes(role) {
 			all = append(all, *c.OrBestCase())
 		}
 	}
@@ -120,26 +211,29 @@ func changesTable(r *report.Report, result *answer.Result) doc.Table {
 	)}
 	t.AddRow("", "baseline", value(result.Baseline), "", "")
 
-	isMentioned := map[string]bool{param.Cores.Name: r.Run.Experiment.Explanation.IsCPUBound}
+	var listed []string
 	for _, kind := range changeKinds {
 		for _, c := range changesOf(r, result, kind.role) {
-			if c.ClearGain() == nil && c.Verdict != stats.Inconclusive && c.Verdict != stats.Better {
-				continue
-			}
-			t.AddRow(kind.name, c.Name, value(c.Variant), formatGain(&c), sideEffects(&c))
-			for key := range r.Variant(c.Variant).Variant.Params {
-				isMentioned[setting.NameOf(key)] = true
+			mayHelp := c.ClearGain() != nil || c.Verdict == stats.Inconclusive || c.Verdict == stats.Better
+			if mayHelp || r.Run.AvoidsElections(r.Run.Variant(c.Variant)) {
+				t.AddRow(kind.name, labelOf(r, c.Variant), value(c.Variant), formatGain(&c), sideEffects(&c))
+				listed = append(listed, c.Variant)
 			}
 		}
 	}
-	t.Notes = describeOtherAttempts(r, result, isMentioned)
+	t.Notes = describeOtherAttempts(r, result, listed)
 	return t
 }
 
-// describeOtherAttempts accounts for the settings that were tried and have no row in a [changesTable].
-// isMentioned has the names of those that need no note, and gains those that a note names.
-func describeOtherAttempts(r *report.Report, result *answer.Result, isMentioned map[string]bool) []string {
+// describeOtherAttempts accounts for the settings that were tried, except for those of the variants in a table.
+func describeOtherAttempts(r *report.Report, result *answer.Result, listed []string) []string {
 	explanation := r.Run.Experiment.Explanation
+	isMentioned := map[string]bool{param.Cores.Name: explanation.IsCPUBound}
+	for _, id := range listed {
+		for key := range r.Run.Variant(id).Params {
+			isMentioned[setting.NameOf(key)] = true
+		}
+	}
 	var notes []string
 
 	// The judge withholds the figures of the baseline's twins, although they looked promising. The twins of
@@ -153,7 +247,7 @@ func describeOtherAttempts(r *report.Report, result *answer.Result, isMentioned 
 	}
 	var unconfirmed []string
 	for _, params := range explanation.Unconfirmed {
-		unconfirmed = append(unconfirmed, param.Sorted(params).Flags())
+		unconfirmed = append(unconfirmed, r.Run.LabelOfChange(param.Sorted(params)))
 		for key := range params {
 			isMentioned[setting.NameOf(key)] = true
 		}
@@ -161,7 +255,13 @@ func describeOtherAttempts(r *report.Report, result *answer.Result, isMentioned 
 	if len(unconfirmed) > 0 {
 		notes = append(notes, "One trial also suggested a gain from "+humanize.List(unconfirmed)+".")
 	}
-	others := slices.DeleteFunc(slices.Clone(explanation.Tried), func(name string) bool { return isMentioned[name] })
+	var others []string
+	for _, name := range xslices.Filter(explanation.Tried, func(name string) bool { return !isMentioned[name] }) {
+		o, _ := results.OptionsOf(r.Run.Presets).For(name, r.Run.Variants[0].Config)
+		if name = cmp.Or(o.Name, name); !slices.Contains(others, name) {
+			others = append(others, name)
+		}
+	}
 	if len(others) > 0 {
 		notes = append(notes, "No gain was seen from "+humanize.Alternatives(others)+".")
 	}

@@ -61,11 +61,13 @@ func describeLimits(r *report.Report, result *answer.Result) []string {
 		}
 		keys[*v.Limit] = append(keys[*v.Limit], keyAtLimit(r, result, v))
 	}
+	options := results.OptionsOf(r.Run.Presets)
 	var sentences []string
 	for _, limit := range limits {
 		subject := advice.List(keys[limit], func(names []string) string { return humanize.ShortList(names, phrase.MaxNamed) })
 		text := phrase.StartWithName(subject) + " " + phrase.Limit(&limit, len(keys[limit]))
-		if limit.AppendSize > 0 {
+		_, isOption := options.For(param.AppendSize.Name, nil)
+		if limit.AppendSize > 0 && (isOption || len(options) == 0) {
 			text += fmt.Sprintf(", which append-size=%s avoids", setting.Size(limit.AppendSize))
 		}
 		sentences = append(sentences, text+".")

@@ -27,6 +27,8 @@ import (
 // system is a fake cluster under a load.
 type system struct {
 	settings     string             // in YAML
+	flags        string             // instead of settings; see runnerFor
+	calms        string             // if set, there is an election unless the load has this setting
 	reached      string             // the counters that are not zero, besides that of the writes
 	unreached    string             // the counters that are known to be zero
 	gains        map[string]float64 // the factor for a variant that has all of some settings
@@ -47,6 +49,9 @@ func (s system) complete(j lab.Job, t *results.Trial) {
 	if j.Variant.Setting("batching") != "linger" {
 		t.Counters["linger_reached"] = 0
 	}
+	if s.calms != "" && !has(j, s.calms) {
+		t.Counters[results.CounterElections] = 1
+	}
 	t.Overloaded = s.isOverloaded
 	for settings, factor := range s.gains {
 		if !slices.ContainsFunc(strings.Fields(settings), func(s string) bool { return !has(j, s) }) {
@@ -66,7 +71,7 @@ func (s system) complete(j lab.Job, t *results.Trial) {
 		return
 	}
 	t.Downgrade(results.OutcomeFailed, "replication stalls")
-	t.Limit = &results.Limit{Kind: results.LimitStalls, Bytes: 4 << 20}
+	t.Limit = &results.Limit{Kind: results.LimitStalls, Bytes: 4 << 20, AppendSize: 2 << 20}
 	t.Counters = nil
 }
 
@@ -75,13 +80,33 @@ func has(j lab.Job, setting string) bool {
 	return value != "" && j.Variant.Params[key] == value
 }
 
-// explain returns the report, and the jobs of the screening.
-func (s system) explain(t *testing.T) (*report.Report, []lab.Job) {
+func (s system) load(t *testing.T) *study.Runner {
 	t.Helper()
+	if s.flags != "" {
+		return runnerFor(t, s.flags)
+	}
 	load := labtest.NewRunner(t, explain.Study{},
 		"measure: {repetitions: 4}\nfixed: {topology: simulated, "+s.settings+"}")
 	load.Run.Request = request.Request{Program: "raftbench", Explain: true}.
 		WithSetting("batching", "linger").WithSetting("linger", "9ms")
+	return load
+}
+
+// rowsOf returns the kind and the name of each change in the table.
+func rowsOf(t *testing.T, r *report.Report) []string {
+	t.Helper()
+	require.Len(t, r.Findings.Tables, 1)
+	var rows []string
+	for _, row := range r.Findings.Tables[0].Rows[1:] {
+		rows = append(rows, row[0]+" "+row[1])
+	}
+	return rows
+}
+
+// explain returns the report, and the jobs of the screening.
+func (s system) explain(t *testing.T) (*report.Report, []lab.Job) {
+	t.Helper()
+	load := s.load(t)
 	screening := &labtest.Lab{Complete: func(j lab.Job, t *results.Trial) {
 		if s.complete(j, t); has(j, s.lucky) {
 			t.OpsPerS *= 2
@@ -122,8 +147,8 @@ func TestConclusions(t *testing.T) {
 		},
 		"a lower limit": {
 			system: system{reached: "inflight_messages_reached", gains: gains{"inflight-messages=64": 2}},
-			want:   "^Use inflight-messages=64. ",
-			rows:   []string{"settings inflight-messages=64"},
+			want:   `^Use inflight-messages=64 \(MaxInflightMsgs\)\. `,
+			rows:   []string{"settings inflight-messages=64 (MaxInflightMsgs)"},
 		},
 		"two pieces of hardware": {
 			system: system{settings: links, gains: gains{"link-bandwidth=4MB/s nic-bandwidth=8MB/s": 2}},
@@ -135,8 +160,8 @@ func TestConclusions(t *testing.T) {
 				settings: links, reached: "tcp_buffer_reached grpc_window_reached batch_count_reached",
 				gains: gains{"tcp-buffer=16MiB grpc-window=32MiB": 4, "link-delay=1ms": 2},
 			},
-			want: "^Use tcp-buffer=16MiB grpc-window=32MiB. ",
-			rows: []string{"settings tcp-buffer=16MiB grpc-window=32MiB", "hardware link-delay=1ms"},
+			want: `^Use tcp-buffer=16MiB grpc-window=32MiB \(`,
+			rows: []string{"settings tcp-buffer=16MiB grpc-window=32MiB (StaticStreamWindowSize)", "hardware link-delay=1ms"},
 		},
 		"two limits beside a timeout": {
 			system: system{
@@ -144,8 +169,8 @@ func TestConclusions(t *testing.T) {
 				reached:  "tcp_buffer_reached grpc_window_reached attempt_timeout_reached",
 				gains:    gains{"tcp-buffer=16MiB grpc-window=32MiB": 4, "attempt-timeout=250ms": 0.1},
 			},
-			want: "^Use tcp-buffer=16MiB grpc-window=32MiB. ",
-			rows: []string{"settings tcp-buffer=16MiB grpc-window=32MiB"},
+			want: `^Use tcp-buffer=16MiB grpc-window=32MiB \(`,
+			rows: []string{"settings tcp-buffer=16MiB grpc-window=32MiB (StaticStreamWindowSize)"},
 		},
 		"no factor for cores": {
 			system: system{gains: gains{"cores=4": 2}}, want: `^No setting .* help\. The simulated CPU is a limit\.$`,
@@ -160,27 +185,22 @@ func TestConclusions(t *testing.T) {
 			r, _ := tt.system.explain(t)
 			require.Len(t, r.Conclusions(), 1)
 			assert.Regexp(t, tt.want, r.Conclusions()[0].Statement())
-			require.Len(t, r.Findings.Tables, 1)
-			var rows []string
-			for _, row := range r.Findings.Tables[0].Rows[1:] {
-				rows = append(rows, row[0]+" "+row[1])
-			}
-			assert.Equal(t, tt.rows, rows)
+			assert.Equal(t, tt.rows, rowsOf(t, r))
 		})
 	}
 }
 
 func TestWhatIsTried(t *testing.T) {
-	const guarantees = " storage sync read tls nodes tick election-ticks failure-detector"
+	const guarantees = " storage sync read tls nodes tick failure-detector"
 	for _, tt := range testutil.FewIfShort(t, []struct {
 		system system
 		tried  string // names of variants, separated by commas
 		left   string // names of settings
 	}{
 		{
-			system: system{settings: "storage: wal, op: mixed, tls: on", reached: "reads elections_won lease_reads"},
+			system: system{settings: "storage: wal, op: mixed, tls: on", reached: "reads lease_reads"},
 			tried:  "batching=adaptive, peer-transport=unary, raft-loop=serial, calls=batched, clients=128, cores=4",
-			left:   "chunking compression inflight-messages link-delay link-bandwidth",
+			left:   "chunking compression inflight-messages link-delay link-bandwidth election-ticks",
 		},
 		{system: system{settings: "op: get, rate: 100"}, left: "batching raft-loop clients"},
 		{system: system{settings: "batching: none"}, tried: "batching=greedy"},
@@ -239,6 +259,6 @@ func TestSummaryHasTheScreening(t *testing.T) {
 func TestStalledLoadGetsRemedyWithoutRanking(t *testing.T) {
 	r, _ := system{settings: "chunking: none", cures: "chunking=reactive chunking=fragment"}.explain(t)
 	require.Empty(t, r.Answer.Results[0].With(answer.Use))
-	assert.Regexp(t, "^Try chunking=fragment, which handled the load in these trials", r.Conclusions()[0].Text)
+	assert.Regexp(t, `^The load fails as it is, but works with chunking=fragment\.`, r.Conclusions()[0].Text)
 	assert.Contains(t, r.Findings.Next.Line, "--chunking fragment")
 }

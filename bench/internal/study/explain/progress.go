@@ -11,7 +11,11 @@ import (
 
 // describeTrial says what the only trial of a change has shown: "batching=none: throughput -41% (one trial)".
 func describeTrial(run *results.Run, v *results.Variant) string {
-	return v.Name + ": " + describeSpeedups(analysis.New(run).Speedups(v.ID)) + " (one trial)"
+	effect := describeSpeedups(analysis.New(run).Speedups(v.ID))
+	if run.AvoidsElections(v) {
+		effect += ", no election"
+	}
+	return run.LabelOfChange(v.Key(run.Experiment.Axes...)) + ": " + effect + " (one trial)"
 }
 
 // describeSpeedups words a result of [analysis.Analyzer.Speedups]. It mentions the secondary one only if that

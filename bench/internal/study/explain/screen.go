@@ -2,12 +2,15 @@ package explain
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/lab"
 	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
@@ -41,23 +44,30 @@ type attempt struct {
 
 	wasTried             bool // false if it is infeasible
 	speedup, tailSpeedup float64
+	avoidsElections      bool
 }
 
 func (a attempt) gains() bool { return a.speedup >= minSpeedup }
 
 func (a attempt) isPromising() bool {
+	if a.Role == setting.RoleGuarantee { // a longer timeout is not chosen for speed
+		return a.avoidsElections
+	}
 	return a.gains() || a.speedup > 1/minSpeedup && a.tailSpeedup >= minTailSpeedup
 }
 
 // Screen tries the changes that might help the only variant of load, and returns the runner that compares
 // the best ones. It adapts the experiment of load to that comparison. It fails if execute does, or if
-// the load fails for a reason other than a limit. notify receives a line about each change once it has been tried.
+// the load cannot be measured, although the cluster does not reject it.
+// notify receives a line about each change once it has been tried.
 func Screen(ctx context.Context, load *study.Runner, execute Executor, notify func(string)) (*study.Runner, error) {
 	s := &screening{load: load, execute: execute, notify: notify, started: time.Now()}
 	if err := s.measureBaseline(ctx); err != nil {
 		return nil, err
 	}
-	attempts, err := s.try(ctx, load.Matrix.Variants[0].Changes(s.baseline.Counters))
+	// The reversals come first, because of two equal changes only the first is tried.
+	reversals := load.Matrix.Reversals()
+	attempts, err := s.try(ctx, slices.Concat(reversals, load.Matrix.Changes(s.baseline.Counters)))
 	if err != nil {
 		return nil, err
 	}
@@ -74,13 +84,8 @@ func Screen(ctx context.Context, load *study.Runner, execute Executor, notify fu
 	// The gain from more cores would only repeat the assumption of the simulation.
 	attempts = xslices.Filter(attempts, func(a attempt) bool { return a.Name() != param.Cores.Name })
 
-	// Two limits can hide each other even where better hardware helps, so they get a round of their own.
-	for _, roles := range [][]setting.Role{{setting.RoleTuning}, {setting.RoleTuning, setting.RoleHardware}} {
-		combined, err := s.tryTogether(ctx, attempts, roles)
-		if err != nil {
-			return nil, err
-		}
-		attempts = append(attempts, combined...)
+	if attempts, err = s.addCombinations(ctx, attempts, reversals); err != nil {
+		return nil, err
 	}
 	promising := xslices.Filter(attempts, attempt.isPromising)
 	best, rest := shortlist(promising)
@@ -96,11 +101,15 @@ func (s *screening) measureBaseline(ctx context.Context) error {
 	e.SkipAA = true
 	m, _ := s.load.Matrix.WithChanges(nil)
 	run, err := s.measure(ctx, m)
-	if len(run.Trials) == 0 || err != nil && run.Trials[0].Limit == nil {
+	if len(run.Trials) == 0 {
 		return err
 	}
 	t := &run.Trials[0]
-	if t.Operations == 0 && t.Limit == nil {
+	switch {
+	case errors.Is(err, lab.ErrAllFailed), t.Limit != nil && ctx.Err() == nil: // the best reason to look for a change
+	case err != nil:
+		return err
+	case t.Operations == 0:
 		return fmt.Errorf("nothing was measured: %s", t.Problem)
 	}
 	if t.Overloaded && e.Metric == results.MetricAuto { // its latency only grows with the window
@@ -131,47 +140,75 @@ func (s *screening) try(ctx context.Context, changes []experiment.Change) ([]att
 		if a.wasTried {
 			primary, secondary := analyzer.Speedups(id)
 			a.speedup, a.tailSpeedup = primary.Factor, secondary.Factor
+			a.avoidsElections = run.AvoidsElections(run.Variant(id))
 		}
 		attempts[i] = a
 	}
 	return attempts, nil
 }
 
-// tryTogether relaxes everything with the given roles at once, unless one such change helps alone. If that
-// helps, it leaves each part out in turn, and returns the combination of those that were missed.
-func (s *screening) tryTogether(ctx context.Context, alone []attempt, roles []setting.Role) ([]attempt, error) {
+// addCombinations adds the attempts that make several changes at once: all reversals, and all relaxations.
+func (s *screening) addCombinations(
+	ctx context.Context, attempts []attempt, reversals []experiment.Change,
+) ([]attempt, error) {
+	best := 1.0
+	for _, a := range attempts[:len(reversals)] {
+		best = max(best, a.speedup)
+	}
+	combined, err := s.tryTogether(ctx, reversals, best)
+	// Two limits can hide each other even where better hardware helps, so they get a round of their own.
+	for _, roles := range [][]setting.Role{{setting.RoleTuning}, {setting.RoleTuning, setting.RoleHardware}} {
+		if err != nil {
+			return nil, err
+		}
+		attempts = append(attempts, combined...)
+		combined, err = s.tryTogether(ctx, relaxations(attempts, roles), 1)
+	}
+	return append(attempts, combined...), err
+}
+
+// relaxations returns the changes that relax something with one of the given roles. It returns nil if any change with
+// these roles has helped, or if none has the last of them.
+func relaxations(attempts []attempt, roles []setting.Role) []experiment.Change {
 	var parts []experiment.Change
-	for _, a := range alone {
+	for _, a := range attempts {
 		switch {
 		case !slices.Contains(roles, a.Role):
 		case a.gains():
-			return nil, nil
+			return nil
 		case a.Relaxes:
 			parts = append(parts, a.Change)
 		}
 	}
-	if len(parts) < 2 || experiment.Combine(parts).Role != roles[len(roles)-1] { // there is nothing new to try
+	if experiment.Combine(parts).Role != roles[len(roles)-1] {
+		return nil
+	}
+	return parts
+}
+
+// tryTogether makes several changes at once. If that beats the speedup of the best one alone, it drops one part after
+// another, as long as the others gain as much without it.
+func (s *screening) tryTogether(ctx context.Context, parts []experiment.Change, alone float64) ([]attempt, error) {
+	if len(parts) < 2 || math.IsInf(alone, 1) {
 		return nil, nil
 	}
-	all, err := s.try(ctx, []experiment.Change{experiment.Combine(parts)})
-	if err != nil || !all[0].gains() || len(parts) == 2 {
-		return all, err
+	best, err := s.try(ctx, []experiment.Change{experiment.Combine(parts)})
+	if err != nil || alone >= minSpeedup && best[0].speedup < minSpeedup*alone {
+		return nil, err
 	}
 
-	var allButOne, needed []experiment.Change
-	for i := range parts {
-		allButOne = append(allButOne, experiment.Combine(slices.Concat(parts[:i], parts[i+1:])))
-	}
-	without, err := s.try(ctx, allButOne)
-	for i, a := range without {
-		if a.speedup*minSpeedup < all[0].speedup {
-			needed = append(needed, parts[i])
+	all := best[0]
+	for i := len(parts) - 1; i >= 0 && len(parts) > 2 && all.gains(); i-- {
+		fewer := slices.Concat(parts[:i], parts[i+1:])
+		without, err := s.try(ctx, []experiment.Change{experiment.Combine(fewer)})
+		if err != nil {
+			return nil, err
+		}
+		if without[0].gains() && without[0].speedup*minSpeedup >= all.speedup {
+			parts, best = fewer, without
 		}
 	}
-	if len(needed) > 1 { // otherwise some parts can replace each other
-		all[0].Change = experiment.Combine(needed)
-	}
-	return all, err
+	return best, nil
 }
 
 // measure executes a round, whose record begins with the trial of the baseline.

@@ -1,0 +1,193 @@
+package explain_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/request"
+	"raftlab/bench/internal/resolve"
+	"raftlab/bench/internal/study"
+	"raftlab/bench/internal/study/explain"
+)
+
+// runnerFor returns the load of a command line, which is given as words such as "preset=etcd" and "clients=4". A
+// plus sign in a value stands for a space.
+func runnerFor(t *testing.T, flags string) *study.Runner {
+	t.Helper()
+	targets := experiment.NewRegistry()
+	req := request.Request{Program: "raftbench", Explain: true}.WithMeasure("repetitions", "4")
+	for flag := range strings.FieldsSeq(flags) {
+		key, value, _ := strings.Cut(strings.ReplaceAll(flag, "+", " "), "=")
+		if key != "preset" {
+			req = req.WithSetting(key, value)
+			continue
+		}
+		preset, err := experiment.LoadPreset(value, targets)
+		require.NoError(t, err)
+		req.Presets = append(req.Presets, preset.Preset)
+	}
+	e, m, err := resolve.Request(req, targets)
+	require.NoError(t, err)
+	run := study.NewRun(e, m)
+	run.Request = req
+	return study.NewRunner(explain.Study{}, run, e, m)
+}
+
+func TestAdviceCanBeFollowed(t *testing.T) {
+	type gains = map[string]float64
+	const stall = "events=stall-disk+leader+at+1ms+for+2ms"
+	for name, tt := range map[string]struct {
+		system system
+		want   string
+		rows   []string
+		next   string // a part of the next command
+	}{
+		"one option moves two settings": {
+			system: system{
+				flags: "preset=hashicorp-raft", reached: "batch_count_reached append_count_reached",
+				gains: gains{"append-count=256 batch-count=256": 2, "raft-loop=async": 3},
+			},
+			want: "Raise MaxAppendEntries from 64 to 256. It raises throughput 2.0x.",
+			rows: []string{"settings MaxAppendEntries=256", "design raft-loop=async"},
+			next: "--append-count 256 --batch-count 256",
+		},
+		"an option stays in its range": {
+			system: system{
+				flags: "preset=hashicorp-raft append-count=512 batch-count=512", reached: "append_count_reached",
+				gains: gains{"append-count=1024 batch-count=1024": 2, "append-count=2048": 4},
+			},
+			want: "Raise MaxAppendEntries from 512 to 1024. It raises throughput 2.0x.",
+			rows: []string{"settings MaxAppendEntries=1024"},
+		},
+		"a unit that does not convert": {
+			system: system{flags: "preset=etcd", reached: "log_retention_reached", gains: gains{"log-retention=256MiB": 2}},
+			want:   "Raise --snapshot-catchup-entries by a factor of 4. It raises throughput 2.0x.",
+			rows:   []string{"settings --snapshot-catchup-entries ×4"},
+		},
+		"hardware instead of a design": {
+			system: system{
+				flags: "preset=etcd disk-delay=20ms",
+				gains: gains{"batching=adaptive": 3, "codec=zero-copy": 1.5, "disk-delay=10ms": 2, "clients=128": 4},
+			},
+			want: "No option was shown to help, but hardware with disk-delay=10ms raises throughput 2.0x.",
+			rows: []string{
+				"design batching=adaptive", "design codec=zero-copy", "hardware disk-delay=10ms", "load clients=128",
+			},
+		},
+		"a disk with a tail": {
+			system: system{
+				flags: "preset=etcd disk-delay=4ms disk-delay-p99=12ms",
+				gains: gains{"disk-delay=2ms": 2, "disk-delay-p99=6ms": 1.5},
+			},
+			want: "No option was shown to help, but hardware with disk-delay=2ms disk-delay-p99=6ms raises throughput 3.0x.",
+			rows: []string{"hardware disk-delay=2ms disk-delay-p99=6ms"},
+		},
+		"the load instead of a design": {
+			system: system{
+				flags: "preset=etcd op=get", reached: "inflight_read_rounds_reached",
+				gains: gains{"inflight-read-rounds=4": 2, "clients=128": 2},
+			},
+			want: "No option was shown to help, but a load with clients=128 raises throughput 2.0x.",
+			rows: []string{"design inflight-read-rounds=4", "load clients=128"},
+		},
+		"the transport of a library": {
+			system: system{flags: "preset=hashicorp-raft", gains: gains{"codec=zero-copy": 2}},
+			want:   "Use codec=zero-copy in your transport. It raises throughput 2.0x.",
+			rows:   []string{"settings codec=zero-copy"},
+		},
+		"the kernel": {
+			system: system{
+				flags: "preset=etcd link-delay=9ms", reached: "tcp_buffer_reached", gains: gains{"tcp-buffer=16MiB": 2},
+			},
+			want: "Raise tcp_wmem/tcp_rmem from 4194304 to 16777216 B. It raises throughput 2.0x.",
+			rows: []string{"settings tcp_wmem/tcp_rmem=16777216 B"},
+		},
+		"a flag is undone to the value of the preset": {
+			system: system{flags: "preset=hashicorp-raft inflight-messages=128", gains: gains{"inflight-messages=2": 4}},
+			want:   "Lower MaxRPCsInFlight from 128 to 2. It raises throughput 4.0x.",
+			rows:   []string{"settings MaxRPCsInFlight=2"},
+		},
+		"a flag is undone although it is no option": {
+			system: system{flags: "preset=etcd batching=linger", gains: gains{"batching=none": 2, "batching=greedy": 3}},
+			want:   "Use batching=none. It raises throughput 2.0x.",
+			rows:   []string{"settings batching=none", "design batching=greedy"},
+		},
+		"a flag for some nodes is undone": {
+			system: system{flags: "preset=etcd inflight-messages@1=3", gains: gains{"inflight-messages@1=512": 2}},
+			want:   "Use inflight-messages@1=512. It raises throughput 2.0x.",
+			rows:   []string{"settings inflight-messages@1=512"},
+		},
+		"flags that help only if both are undone": {
+			system: system{
+				flags: "storage=wal raft-loop=serial batching=none lanes=shared packing=entry append-count=1",
+				gains: gains{"batching=greedy packing=packed": 4},
+			},
+			want: "Use batching=greedy packing=packed. It raises throughput 4.0x.",
+			rows: []string{"settings batching=greedy packing=packed"},
+		},
+		"values that do not fit": {
+			system: system{flags: "chunking=none value-size=5MiB", cures: "chunking=fragment max-message-size=16MiB"},
+			want: "The load fails as it is, but works with chunking=fragment or max-message-size=16MiB (MaxRecvMsgSize). " +
+				"The baseline stalls on appends above 4MiB, which append-size=2MiB avoids.",
+			rows: []string{"settings chunking=fragment", "settings max-message-size=16MiB (MaxRecvMsgSize)"},
+			next: "--chunking fragment",
+		},
+		"an append that does not fit": {
+			system: system{flags: "preset=openraft-0.9", cures: "append-count=75 append-size=4MiB"},
+			want: "The load fails as it is, but works with max_payload_entries=75. " +
+				"The baseline stalls on appends above 4MiB.",
+			rows: []string{"settings max_payload_entries=75", "design append-size=4MiB"},
+		},
+		"only another design handles the load": {
+			system: system{flags: "preset=etcd", cures: "inflight-bytes=16MiB"},
+			want: "The load fails, and no option was shown to help. It works with inflight-bytes=16MiB (design). " +
+				"The baseline stalls on appends above 4MiB.",
+			rows: []string{"design inflight-bytes=16MiB"},
+		},
+		"an election under a stalled disk": {
+			system: system{flags: "preset=etcd " + stall, calms: "election-ticks=40", gains: gains{"election-ticks=40": 0.5}},
+			want: "To avoid the election, raise --election-timeout from 1000 to 4000 ms. " +
+				"That lowers throughput by 50%, and slows a real failover.",
+			rows: []string{"timeout --election-timeout=4000 ms"},
+			next: "--election-ticks 40",
+		},
+		"an election beside an option that helps": {
+			system: system{flags: "preset=hashicorp-raft " + stall, calms: "election-ticks=40", gains: gains{"lanes=shared": 2}},
+			want: "Use lanes=shared in your transport. It raises throughput 2.0x. To avoid the election, " +
+				"raise HeartbeatTimeout/ElectionTimeout from 1000 to 4000 ms. That slows a real failover.",
+			rows: []string{"settings lanes=shared", "timeout HeartbeatTimeout/ElectionTimeout=4000 ms"},
+		},
+		"an election that a longer timeout does not avoid": {
+			system: system{flags: "preset=etcd " + stall, reached: "elections_won", gains: gains{"election-ticks=40": 2}},
+			want:   "No option was shown to help.",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r, _ := tt.system.explain(t)
+			assert.Equal(t, tt.want, r.Conclusions()[0].Statement())
+			assert.Equal(t, tt.rows, rowsOf(t, r))
+			assert.Contains(t, r.Findings.Next.Line, tt.next)
+		})
+	}
+}
+
+func TestLongerTimeoutIsTriedOnlyAfterNeedlessElection(t *testing.T) {
+	for events, want := range map[string]bool{
+		"":                                       true,
+		"events=stall-disk+1+at+1ms+for+2ms":     true,
+		"events=kill+leader+at+1ms":              false,
+		"events=partition+leader+at+1ms+for+2ms": false,
+		"events=transfer-leadership+at+1ms":      false,
+	} {
+		changes := runnerFor(t, "storage=wal "+events).Matrix.Changes(map[string]uint64{"elections_won": 1})
+		isTried := false
+		for _, c := range changes {
+			isTried = isTried || c.Name() == "election-ticks"
+		}
+		assert.Equal(t, want, isTried, events)
+	}
+}

@@ -1,0 +1,75 @@
+package raftbench
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"raftlab/internal/testutil"
+)
+
+// These are questions that users of etcd, hashicorp/raft and OpenRaft have asked in public. Package explain has a
+// quick test of each rule with a fake cluster.
+func TestExplainNamesTheKnownRemedy(t *testing.T) {
+	testutil.SkipIfShort(t)
+	for name, tt := range map[string]struct {
+		flags, events string
+		want          string
+		runsByDefault bool
+	}{
+		"full appends": {
+			flags: "--preset hashicorp-raft --disk-delay 10ms -c 600 --keys 10 -d 200ms --warmup 100ms",
+			want:  `Raise MaxAppendEntries from 64 to 256\.`,
+		},
+		"gets over a long link": {
+			flags: "--preset etcd --link-delay 20ms --op get -c 4 --keys 10 -d 500ms --warmup 200ms",
+			want:  `No option was shown to help, but hardware with link-delay=10ms .* design inflight-read-rounds=4`,
+		},
+		"a slow disk": {
+			flags: "--preset etcd --preset one-data-center --disk-delay 20ms -c 16 --keys 10",
+			want:  `No option was shown to help, but hardware with disk-delay=10ms .* design batching=adaptive`,
+		},
+		"an oversized append": {
+			flags:  "--preset openraft-0.9 --preset one-data-center --value-size 32KiB --keys 160 --rate 20 --warmup 100ms",
+			events: "join at 100ms",
+			want:   `The load fails as it is, but works with [^.]*max_payload_entries=75`,
+		},
+		"an oversized value": {
+			flags: "--chunking none --value-size 5MiB --link-delay 1ms -c 1 --keys 2 -d 50ms --warmup 10ms",
+			want:  `The load fails as it is, but works with [^.]*chunking=fragment`,
+		},
+		"an oversized request": {
+			flags:         "--max-request-size 1KiB --value-size 2KiB --link-delay 20ms -c 1 --keys 2 -d 200ms --warmup 50ms",
+			want:          `The load fails as it is, but works with max-request-size=`,
+			runsByDefault: true,
+		},
+		"batching that needs two settings": {
+			flags: "--preset one-data-center --storage wal --raft-loop serial --batching none --packing entry " +
+				"--append-count 1 -c 16 --keys 10 -d 150ms --warmup 50ms",
+			want: `Use batching=greedy packing=packed\. It raises throughput [34]\.\dx`,
+		},
+		"a deep pipeline to slow followers": {
+			flags: "-c 16 --preset hashicorp-raft --disk-delay 10ms --disk-delay@2+3 40ms --inflight-messages 128 " +
+				"-d 3s --keys 10",
+			want: `Lower MaxRPCsInFlight from 128 to 2\.`,
+		},
+		"a stalling disk": {
+			flags:  "--preset etcd --preset one-data-center --disk-delay 4500us --rate 50 --keys 10 -d 5s --warmup 100ms",
+			events: "stall-disk leader at 1s for 2s",
+			want:   `To avoid the election, raise --election-timeout from 1000 to 4000 ms\. That [^.]*slows a real failover`,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if !tt.runsByDefault {
+				skipUnlessExplainSoak(t)
+			}
+			flags := strings.Fields("--cores 0 --seed 1 " + tt.flags)
+			if tt.events != "" {
+				flags = append(flags, "--events", tt.events)
+			}
+			_, stdout, _ := explainLoad(t, flags...)
+			assert.Regexp(t, tt.want, strings.Join(strings.Fields(stdout), " "))
+		})
+	}
+}
