@@ -70,6 +70,12 @@ func TestHashicorpPresetCountsEntries(t *testing.T) {
 	}
 }
 
+// The preset sets chunk-size for its snapshots alone, so the reason for skipping it must mention them.
+func TestOpenRaftPresetSaysWhenItsChunkSizeApplies(t *testing.T) {
+	_, _, err := expandWith(t, "", "--topology simulated --preset openraft-0.9 --chunk-size 1MiB")
+	assert.ErrorContains(t, err, "an event that may need a snapshot")
+}
+
 func TestLibraryPresetsAcceptOtherFlags(t *testing.T) {
 	for _, preset := range []string{"etcd", "hashicorp-raft", "openraft-0.9"} {
 		for _, flags := range []string{
