@@ -179,19 +179,22 @@ func TestPresetErrors(t *testing.T) {
 
 func TestErrorsInTheOptionsOfAPreset(t *testing.T) {
 	for entry, want := range map[string]string{
-		"append-count":                                       "an option must be a mapping",
-		"{name: A, setings: [linger]}":                       `an option has no key "setings" (did you mean settings?)`,
-		"{name: A, settings: linger}":                        "the settings of an option must be a list",
-		"{name: A}":                                          "an option needs the list of the settings",
-		"{settings: [linger]}":                               `an option needs either "name", or "in"`,
-		"{name: A, settings: [lingr]}":                       `unknown setting "lingr" (did you mean linger?)`,
-		"{name: A, settings: [linger@2]}":                    "an option stands for a setting on all nodes",
-		"{name: A, settings: [batch-size], unit: ms}":        `unit "ms" of A does not fit batch-size`,
-		"{name: A, settings: [batch-size, batch-count]}":     "A cannot stand for both batch-size and batch-count",
-		"{name: A, settings: [batch-count], min: 3, max: 2}": "min=3 must be between 0 and max=2",
-		"{name: A, settings: [batch-size], unit: x, max: 2}": `min and max have no effect with unit "x"`,
-		"{in: A, settings: [linger], unit: ms}":              `unit, min and max have no effect with "in"`,
-		"{name: A, settings: [linger], needs: batching=x}":   `needs "batching=x" must have the form SETTING=VALUE`,
+		"append-count":                                          "an option must be a mapping",
+		"{name: A, setings: [linger]}":                          `an option has no key "setings" (did you mean settings?)`,
+		"{name: A, settings: linger}":                           "the settings of an option must be a list",
+		"{name: A}":                                             "an option needs the list of the settings",
+		"{settings: [linger]}":                                  `an option needs either "name", or "in"`,
+		"{name: A, settings: [lingr]}":                          `unknown setting "lingr" (did you mean linger?)`,
+		"{name: A, settings: [linger@2]}":                       "an option stands for a setting on all nodes",
+		"{name: A, settings: [batch-size], unit: ms}":           `unit "ms" of A does not fit batch-size`,
+		"{name: A, settings: [batch-size, batch-count]}":        "A cannot stand for both batch-size and batch-count",
+		"{name: A, settings: [batch-count], min: 3, max: 2}":    "min=3 must be between 0 and max=2",
+		"{name: A, settings: [batch-count], max: .inf}":         "min=0 and max=+Inf must be finite and not negative",
+		"{name: A, settings: [batch-count], min: -1}":           "min=-1 and max=0 must be finite and not negative",
+		"{name: A, settings: [tick, election-ticks], unit: ms}": "A cannot stand for both tick and election-ticks",
+		"{name: A, settings: [batch-size], unit: x, max: 2}":    `min and max have no effect with unit "x"`,
+		"{in: A, settings: [linger], unit: ms}":                 `unit, min and max have no effect with "in"`,
+		"{name: A, settings: [linger], needs: batching=x}":      `needs "batching=x" must have the form SETTING=VALUE`,
 	} {
 		_, err := experiment.LoadPreset(presetFile(t, "keys: 5\noptions:\n  - "+entry), experiment.NewRegistry())
 		assert.ErrorContains(t, err, "line 3: "+want, entry)

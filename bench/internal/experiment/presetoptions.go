@@ -3,6 +3,7 @@ package experiment
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
@@ -75,7 +76,9 @@ func checkOption(o option.Option, targets *driver.Registry) error {
 		return errors.New(`unit, min and max have no effect with "in", because each setting keeps its own`)
 	case hasRange && !o.Converts():
 		return fmt.Errorf("min and max have no effect with unit %q, to which no setting converts", o.Unit)
-	case !(o.Min >= 0 && (o.Max == 0 || o.Max >= o.Min)):
+	case !(o.Min >= 0 && o.Max >= 0) || math.IsInf(o.Min+o.Max, 0): // run.json could not record it
+		return fmt.Errorf("min=%v and max=%v must be finite and not negative; omit a limit that does not exist", o.Min, o.Max)
+	case o.Max > 0 && o.Min > o.Max:
 		return fmt.Errorf("min=%v must be between 0 and max=%v", o.Min, o.Max)
 	}
 
@@ -89,13 +92,14 @@ func checkOption(o option.Option, targets *driver.Registry) error {
 		if i == 0 {
 			first = s
 		}
+		hasOtherUnit := s.GoType() != first.GoType()
 		if name == param.ElectionTicks.Name { // as an option, it is a time
 			s, _ = defaults.Lookup(param.Tick.Name)
 		}
 		switch {
 		case setting.IsPerNode(name):
 			return fmt.Errorf("an option stands for a setting on all nodes; write %s instead of %s", setting.NameOf(name), name)
-		case o.Name != "" && i > 0 && s.GoType() != first.GoType():
+		case o.Name != "" && hasOtherUnit:
 			return fmt.Errorf("%s cannot stand for both %s and %s, whose units differ", o.Name, first.Name, name)
 		case o.Name != "" && o.Converts() && len(s.Values) == 0 && s.Set("1"+o.Unit) != nil:
 			return fmt.Errorf("unit %q of %s does not fit %s, whose values look like %s", o.Unit, o.Name, name, s.String())
