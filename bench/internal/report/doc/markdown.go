@@ -201,9 +201,9 @@ var markupEscaper = strings.NewReplacer(`\`, `\\`, "*", `\*`, "_", `\_`, "~", `\
 // code. A backtick could end such code.
 var activeWord = regexp.MustCompile("(?i)[@#$&`]|://|www\\.|mailto:|xmpp:|gh-\\d|:[\\w+-]+:")
 
-// settingPattern matches name=value, and a list of them that is separated by slashes. A match has none
-// of the characters that markupEscaper escapes.
-var settingPattern = regexp.MustCompile(`\b[a-z][a-z-]*=[\pL\d]+(?:[.,/=-]+[\pL\d]+)*`)
+// settingPattern matches name=value or --name=value, and a list of them that is separated by slashes. A match
+// has none of the characters that markupEscaper escapes.
+var settingPattern = regexp.MustCompile(`(?:^--|\b)[a-z][a-z-]*=[\pL\d]+(?:[.,/=-]+[\pL\d]+)*`)
 
 // wordPattern matches the text between spaces and the bars that would end a table cell.
 var wordPattern = regexp.MustCompile(`[^ |]+`)

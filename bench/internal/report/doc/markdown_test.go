@@ -12,6 +12,7 @@ func TestMarkdownShowsTextAsItIs(t *testing.T) {
 		// Ordinary text stays readable.
 		"Use tls=off: +14% (95% CI [+8%, +21%])": "Use `tls=off`: +14% (95% CI [+8%, +21%])",
 		"Searched tls=off,on, and more.":         "Searched `tls=off,on`, and more.",
+		"Try --snapshot-count=4.":                "Try `--snapshot-count=4`.",
 		"1.5 ms":                                 "1.5 ms",
 
 		// Inline markup is escaped.
