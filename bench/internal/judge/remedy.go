@@ -12,7 +12,8 @@ import (
 func (j *judge) findRemedy(r *answer.Result) string {
 	if r.Baseline == j.group.Baseline {
 		isBetter := r.Avoids(r.Baseline) && !r.Avoids(r.Pair.Variant) && r.Pair.ClearGain() != nil
-		if isBetter || r.Pair != nil && j.Run.AvoidsElections(j.Run.Variant(r.Pair.Variant)) {
+		isCalmer := r.Confidence > 0 && r.Pair != nil && j.Run.AvoidsElections(j.Run.Variant(r.Pair.Variant))
+		if isBetter || isCalmer {
 			return r.Pair.Variant
 		}
 		return ""

@@ -34,6 +34,8 @@ var changeKinds = []struct {
 	{role: setting.RoleLoad, name: "load"},
 }
 
+const costOfTimeout = "slows a real failover"
+
 // OfExplanation words the run of --explain.
 func OfExplanation(r *report.Report) report.Findings {
 	result := &r.Answer.Results[0]
@@ -51,6 +53,9 @@ func OfExplanation(r *report.Report) report.Findings {
 	switch {
 	case result.Row(r.Run.Design.Groups[0].Baseline).Advice == answer.Failed:
 		text, remarks, t = concludeFailingLoad(r, result), describeLimits(r, result), curesTable(r, result)
+		if len(curesOf(r, result, setting.RoleGuarantee)) > 0 {
+			remarks = append(remarks, "A longer election timeout "+costOfTimeout+".")
+		}
 	case result.Baseline == r.Run.Design.Groups[0].Baseline && result.Confidence > 0:
 		text, t = concludeExplanation(r, result), changesTable(r, result)
 		remarks = []string{offerTimeout(r, result), describeBaseline(r, result), advice.ExplainSnapshots(r, *result)}
@@ -92,7 +97,7 @@ func concludeFailingLoad(r *report.Report, result *answer.Result) string {
 		}
 		switch {
 		case len(labels) == 0:
-		case kind.role == setting.RoleTuning:
+		case kind.role == setting.RoleTuning, kind.role == setting.RoleGuarantee:
 			return "The load fails as it is, but works with " + humanize.Alternatives(labels) + "."
 		default:
 			return fmt.Sprintf("The load fails, and no %s was shown to help. It works with %s (%s).",
@@ -179,7 +184,7 @@ func offerTimeout(r *report.Report, result *answer.Result) string {
 // describeTimeout words a comparison whose variant avoids elections. Its clients may wait longer all the same,
 // because the election replaced a leader that was stuck.
 func describeTimeout(r *report.Report, c *answer.Comparison) string {
-	cost := "slows a real failover"
+	cost := costOfTimeout
 	if loss := c.ClearLoss(); loss != nil {
 		cost = phrase.Change(loss) + ", and " + cost
 	} else if gain := c.ClearGain(); gain != nil {

@@ -1,6 +1,7 @@
 package explain_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -10,7 +11,9 @@ import (
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/request"
 	"raftlab/bench/internal/resolve"
+	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study"
+	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/study/explain"
 )
 
@@ -161,6 +164,12 @@ func TestAdviceCanBeFollowed(t *testing.T) {
 				"raise HeartbeatTimeout/ElectionTimeout from 1000 to 4000 ms. That slows a real failover.",
 			rows: []string{"settings lanes=shared", "timeout HeartbeatTimeout/ElectionTimeout=4000 ms"},
 		},
+		"an election that makes the load fail": {
+			system: system{flags: "preset=etcd " + stall, calms: "election-ticks=40", cures: "election-ticks=40"},
+			want: "The load fails as it is, but works with --election-timeout=4000 ms. " +
+				"A longer election timeout slows a real failover.",
+			rows: []string{"timeout --election-timeout=4000 ms"},
+		},
 		"an election that a longer timeout does not avoid": {
 			system: system{flags: "preset=etcd " + stall, reached: "elections_won", gains: gains{"election-ticks=40": 2}},
 			want:   "No option was shown to help.",
@@ -190,4 +199,12 @@ func TestLongerTimeoutIsTriedOnlyAfterNeedlessElection(t *testing.T) {
 		}
 		assert.Equal(t, want, isTried, events)
 	}
+}
+
+func TestInterruptedRunDoesNotAdoptLongerTimeout(t *testing.T) {
+	r, _ := system{flags: "preset=etcd", calms: "election-ticks=40"}.explain(t)
+	require.Contains(t, r.Findings.Next.Line, "--election-ticks 40")
+
+	r.Run.Trials = slices.DeleteFunc(r.Run.Trials, func(t results.Trial) bool { return t.Repetition > 1 })
+	assert.Empty(t, all.NewReport(t.TempDir(), r.Run).Findings.Next.Line)
 }

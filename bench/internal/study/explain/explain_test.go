@@ -70,6 +70,10 @@ func (s system) complete(j lab.Job, t *results.Trial) {
 		t.OpsPerS *= float64(1 + (i+j.Repetition)%2) // too much noise to rank them
 		return
 	}
+	if s.calms != "" {
+		t.Downgrade(results.OutcomeFailed, "there is no leader")
+		return
+	}
 	t.Downgrade(results.OutcomeFailed, "replication stalls")
 	t.Limit = &results.Limit{Kind: results.LimitStalls, Bytes: 4 << 20, AppendSize: 2 << 20}
 	t.Counters = nil
