@@ -103,7 +103,8 @@ func (m *Matrix) Reversals() []Change {
 	for _, f := range e.Fixed {
 		s, _ := v.Settings.lookup(f.Key)
 		usual := Field{Key: f.Key, Value: cmp.Or(e.Presets.replacedValue(f.Key), defaults.Get(setting.NameOf(f.Key)))}
-		if e.Origins[f.Key] != FromFlag || s.Role != setting.RoleTuning || !v.uses(f.Key) || usual == f {
+		isUsual := usual.Value == v.requested.settings.Get(f.Key) // and not f.Value, which may say "auto"
+		if e.Origins[f.Key] != FromFlag || s.Role != setting.RoleTuning || !v.uses(f.Key) || isUsual {
 			continue
 		}
 		o, _ := options.For(f.Key, v.Config)

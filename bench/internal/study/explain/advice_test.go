@@ -208,3 +208,8 @@ func TestInterruptedRunDoesNotAdoptLongerTimeout(t *testing.T) {
 	r.Run.Trials = slices.DeleteFunc(r.Run.Trials, func(t results.Trial) bool { return t.Repetition > 1 })
 	assert.Empty(t, all.NewReport(t.TempDir(), r.Run).Findings.Next.Line)
 }
+
+func TestFlagWithUsualValueIsNotUndone(t *testing.T) {
+	assert.Empty(t, runnerFor(t, "batching=greedy chunk-size=auto").Matrix.Reversals())
+	assert.Empty(t, runnerFor(t, "preset=etcd batching=none").Matrix.Reversals())
+}
