@@ -14,7 +14,9 @@ const maxRepetition = 1_000_000
 
 // hasExplanation reports whether the run records a screening, and the change of each variant but the baseline.
 func (r *Run) hasExplanation() bool {
-	isRecorded := func(v *Variant) bool { return v.Baseline || v.Change != nil }
+	isRecorded := func(v *Variant) bool {
+		return len(v.Config) > 0 && (v.Baseline || v.Change != nil && len(v.Key(r.Experiment.Axes...)) > 0)
+	}
 	return r.Experiment.Explanation != nil && xslices.All(r.MeasuredVariants(), isRecorded)
 }
 

@@ -213,3 +213,17 @@ func TestFlagWithUsualValueIsNotUndone(t *testing.T) {
 	assert.Empty(t, runnerFor(t, "batching=greedy chunk-size=auto").Matrix.Reversals())
 	assert.Empty(t, runnerFor(t, "preset=etcd batching=none").Matrix.Reversals())
 }
+
+// A report could not name such a change.
+func TestRunWithoutValuesOfChangeIsInvalid(t *testing.T) {
+	for name, edit := range map[string]func(*results.Run){
+		"config": func(r *results.Run) { r.Variants[0].Config = nil },
+		"params": func(r *results.Run) { r.Variants[1].Params = nil },
+		"axes":   func(r *results.Run) { r.Experiment.Axes = nil },
+	} {
+		r, _ := system{flags: "preset=etcd", cures: "inflight-bytes=16MiB"}.explain(t)
+		require.NoError(t, r.Run.Validate())
+		edit(r.Run)
+		assert.ErrorContains(t, r.Run.Validate(), "does not record its changes", name)
+	}
+}
