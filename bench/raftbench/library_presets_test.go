@@ -80,8 +80,8 @@ func TestLibraryPresetsAcceptOtherFlags(t *testing.T) {
 	for _, preset := range []string{"etcd", "hashicorp-raft", "openraft-0.9"} {
 		for _, flags := range []string{
 			"--batching none,greedy", "--inflight-messages 2,128", "--op get", "--value-size 2MiB -c 2", "--nodes 1",
-			"--storage memory", "--raft-loop async,serial", "--peer-transport unary --chunk-size 3MiB",
-			"--max-message-size 64KiB",
+			"--storage memory", "--raft-loop async,serial", "--max-message-size 64KiB",
+			"--chunking fragment --peer-transport unary --chunk-size 3MiB",
 		} {
 			_, _, err := expandWith(t, "", "--topology simulated --preset "+preset+" "+flags)
 			assert.NoError(t, err, "%s %s", preset, flags)
@@ -104,7 +104,10 @@ func TestRunWithEventsSaysHowTheLibraryRecovers(t *testing.T) {
 		"etcd": "whole database file", "hashicorp-raft": "backs off", "openraft-0.9": "lease",
 	} {
 		for _, events := range []string{"", "join at 100ms"} {
-			req := request.Request{}.WithSetting("topology", "simulated").WithSetting("events", events)
+			req := request.Request{}.WithSetting("topology", "simulated")
+			if events != "" {
+				req = req.WithSetting("events", events)
+			}
 			p, err := experiment.LoadPreset(preset, experiment.NewRegistry())
 			require.NoError(t, err)
 			req.Presets = []request.Preset{p.Preset}
