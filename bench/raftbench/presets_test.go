@@ -67,13 +67,16 @@ func TestBuiltInPresetsMeanTheirFlags(t *testing.T) {
 		require.NoError(t, err)
 		assert.NotEmpty(t, preset.Description, name)
 		assert.NotContains(t, experiment.Names(), name, "show takes both kinds of names")
-		var flags []string
-		for _, key := range slices.Sorted(maps.Keys(preset.Settings)) {
-			flags = append(flags, "--"+key, preset.Settings[key])
-		}
 
 		for _, rest := range []string{"", "--topology simulated --rate 10,20", "--codec proto,zero-copy", "throughput"} {
-			got, _ := meaningOf(t, rest+" --preset "+name)
+			got, applied := meaningOf(t, rest+" --preset "+name)
+			require.Len(t, applied, 1, got.problem)
+			var flags []string
+			for _, key := range slices.Sorted(maps.Keys(preset.Settings)) {
+				if _, applies := applied[0].Settings[key]; applies || key != "chunk-size" { // it may need a snapshot
+					flags = append(flags, "--"+key, preset.Settings[key])
+				}
+			}
 			want, _ := meaningOf(t, rest+" "+strings.Join(flags, " "))
 			assert.Empty(t, got.problem, "%s %s", name, rest)
 			assert.Equal(t, want, got, "%s %s", name, rest)

@@ -13,10 +13,11 @@ import (
 func TestUnfinishedScreeningNamesItsDirectory(t *testing.T) {
 	testutil.SkipIfShort(t)
 	dir := newRunPath(t)
-	args := strings.Fields("run --explain --cores 0 -c 1 --link-delay 10ms --value-size 2KiB --max-request-size 1KiB")
+	// This cluster never forms, because its election timeout is a twentieth of an fsync.
+	args := strings.Fields("run --explain --cores 0 -c 1 --storage wal --raft-loop blocking --tick 1ms --disk-delay 200ms")
 	code, _, stderr := raftbench(t.Context(), append(args, "--out", dir)...)
 	assert.Equal(t, exitFailed, code)
-	assert.Contains(t, stderr, "max-request-size")
+	assert.Contains(t, stderr, "nothing was measured")
 	assert.Contains(t, stderr, filepath.Join(dir, "screening"))
 }
 
