@@ -366,3 +366,28 @@ func TestTransferToATrailingFollower(t *testing.T) {
 		})
 	}
 }
+
+// The number of entries that the log keeps has a limit of its own, which log-retention has to raise.
+func TestLogRetentionKeepsManySmallEntries(t *testing.T) {
+	testutil.SkipIfShort(t)
+	const backlog, writers = 14_000, 500
+	for retention, wantSnapshots := range map[string]uint64{"64MiB": 1, "128MiB": 0} {
+		synctest.Test(t, func(t *testing.T) {
+			c := startCatchUpCluster(t, 1, 1, "packing entry log-retention "+retention)
+			var wg sync.WaitGroup
+			for range writers {
+				wg.Go(func() {
+					for range backlog / writers {
+						c.put(0)
+					}
+				})
+			}
+			wg.Wait()
+			assert.Equal(t, wantSnapshots > 0, c.leaderStatus().GetCounters()["log_retention_reached"] > 0, retention)
+
+			m := c.join(2, 0)
+			c.await(m)
+			assert.Equal(t, wantSnapshots, m.fetchStatus(t.Context(), t).GetCounters()["snapshots_installed"], retention)
+		})
+	}
+}

@@ -64,7 +64,7 @@ func (c *core) maybeCompact() {
 		index = min(target, c.maxCompactIndex(index+1))
 		compacted = c.compact(index, problemLogCompacted) || compacted
 	}
-	if compacted && tooLarge {
+	if compacted {
 		c.counters.LogRetentionReached++
 	}
 }
