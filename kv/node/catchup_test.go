@@ -391,3 +391,29 @@ func TestLogRetentionKeepsManySmallEntries(t *testing.T) {
 		})
 	}
 }
+
+// A learner always lacks the entries of the last round trip, which are 400 here.
+func TestLearnerIsPromotedUnderLoad(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCatchUpCluster(t, 1, 1, "packing entry log-retention 64MiB link-delay 200ms")
+		c.join(2, 0)
+		require.NoError(t, c.members[0].SetFaults([]uint64{2}, transport.Faults{Delay: 200 * time.Millisecond}))
+		time.Sleep(5 * time.Second)
+
+		ctx, cancel := context.WithTimeout(t.Context(), 4*time.Second)
+		var writers sync.WaitGroup
+		defer writers.Wait()
+		defer cancel()
+		writers.Go(func() {
+			for ctx.Err() == nil {
+				for range 50 {
+					writers.Go(func() { c.put(0) })
+				}
+				time.Sleep(50 * time.Millisecond)
+			}
+		})
+		time.Sleep(500 * time.Millisecond)
+		_, err := c.members[0].cluster.ChangeMembership(ctx, &clusterv1.ChangeMembershipRequest{Voters: []uint64{1, 2}})
+		assert.NoError(t, err)
+	})
+}

@@ -129,9 +129,8 @@ func (c *core) forgetCaughtUp() {
 	if len(c.compactedPast) == 0 {
 		return
 	}
-	last, _ := c.log.LastIndex()
 	c.visitProgress(func(p Progress) {
-		if isCaughtUp(p, last) {
+		if c.isCaughtUp(p) {
 			delete(c.compactedPast, p.ID)
 			delete(c.recoveries.backoffs, p.ID)
 		}

@@ -59,10 +59,3 @@ func TestUnreachableLearnerIsNotPromoted(t *testing.T) {
 	env.settle()
 	require.Equal(t, []uint64{1, 2, 3}, c.membership.GetVoters())
 }
-
-// A learner counts as caught up even if it is a few entries behind, as it always is under load.
-func TestIsCaughtUp(t *testing.T) {
-	p := Progress{Replicating: true, RecentActive: true, Match: 1000}
-	assert.True(t, isCaughtUp(p, p.Match+maxCatchUpLag))
-	assert.False(t, isCaughtUp(p, p.Match+maxCatchUpLag+1))
-}

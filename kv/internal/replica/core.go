@@ -64,6 +64,7 @@ type core struct {
 	acked         ackedIndexes
 	handover      handover
 	tickCommits   [2]uint64 // the commit index as of the last two ticks, newest first
+	catchUpTarget uint64    // see startCatchUpRound
 
 	receivedSnapshots []*kv.View // passed to Raft since the last Ready
 	onDrained         func()     // set by Drain; called once nothing is in flight
@@ -254,6 +255,9 @@ func (c *core) Tick() {
 	c.snapshots.tick()
 	c.tickRecoveries()
 	c.forgetCaughtUp()
+	if c.ticks%uint64(c.cfg.ElectionTicks) == 0 {
+		c.startCatchUpRound()
+	}
 	c.maybeCompact() // a follower that catches up frees entries even if nothing is applied
 }
 

@@ -82,6 +82,7 @@ func (c *core) ChangeMembership(next ChangeFunc, done func(*kvv1.Membership, err
 	default:
 		change := &pendingChange{next: next, done: done}
 		c.change = change
+		c.startCatchUpRound()
 		c.advanceChange()
 		return change
 	}
@@ -170,13 +171,18 @@ func (c *core) isChangeInEffect() bool {
 // leader without it.
 func (c *core) isMembershipStable() bool { return !c.hasLostVote() && c.quorumKnowsVoters() }
 
-// maxCatchUpLag is how many entries a learner may be behind when it is promoted to a voter. A lag
-// this small does not slow down the cluster.
+// maxCatchUpLag is how many entries a learner may be short of core.catchUpTarget when it is promoted to
+// a voter. A lag this small does not slow down the cluster.
 const maxCatchUpLag = 256
 
-// isCaughtUp reports whether a node is alive and close enough to the leader's last index.
-func isCaughtUp(p Progress, lastIndex uint64) bool {
-	return p.Replicating && p.RecentActive && p.Match+maxCatchUpLag >= lastIndex
+// startCatchUpRound sets the index that a node has to reach within the next election timeout to count as
+// caught up (section 4.2.1 of Ongaro's dissertation). The last index itself would be out of reach under
+// load, because it is always a round trip's worth of entries ahead.
+func (c *core) startCatchUpRound() { c.catchUpTarget, _ = c.log.LastIndex() }
+
+// isCaughtUp reports whether a node is alive and has completed the current round.
+func (c *core) isCaughtUp(p Progress) bool {
+	return p.Replicating && p.RecentActive && p.Match+maxCatchUpLag >= c.catchUpTarget
 }
 
 // describeLaggingLearner describes a learner that has to catch up before request can promote it.
@@ -187,7 +193,7 @@ func (c *core) describeLaggingLearner(request *raftpb.ConfChangeV2) (description
 		promoted := slices.ContainsFunc(request.GetChanges(), func(s *raftpb.ConfChangeSingle) bool {
 			return s.GetType() == raftpb.ConfChangeAddNode && s.GetNodeId() == p.ID
 		})
-		if promoted && !isCaughtUp(p, last) {
+		if promoted && !c.isCaughtUp(p) {
 			description = fmt.Sprintf("node %d has not caught up: it is at index %d of %d", p.ID, p.Match, last)
 			if p.Problem != "" {
 				description += "; " + p.Problem

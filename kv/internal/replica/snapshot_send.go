@@ -91,7 +91,6 @@ func (s *snapshotStorage) abandonTransfer(id uint64) {
 func (s *snapshotStorage) updateTransfers() {
 	c := s.core
 	first, _ := s.FirstIndex()
-	last, _ := s.LastIndex()
 	window := uint64(c.cfg.SnapshotResumeWindow / max(1, c.cfg.Tick))
 	for id, t := range s.transfers {
 		p, isFollower := c.progressOf(id)
@@ -101,7 +100,7 @@ func (s *snapshotStorage) updateTransfers() {
 		}
 
 		// isCaughtUp counts entries, and a few large ones may still exceed the usual hard limit.
-		isDone := t.view == nil && isCaughtUp(p, last) && c.logBytes() <= c.cfg.LogSize
+		isDone := t.view == nil && c.isCaughtUp(p) && c.logBytes() <= c.cfg.LogSize
 		isSilent := !isFollower || p.SilentTicks > window
 		isGone := isSilent && !t.sending && c.ticks-t.endedAt > window
 		switch {
