@@ -3,6 +3,7 @@ package transport
 import (
 	"context"
 	"crypto/rand"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -15,8 +16,12 @@ import (
 // This file tells a healed path from an MTU black hole, which drops only large packets. A handshake
 // gets through both. The next append would tell them apart, but an idle or former leader sends none.
 
-// pathCheckSize is the payload of a jumbo frame, so that a check fills at least one packet.
-const pathCheckSize = 9000
+const (
+	// pathCheckSize is the payload of a jumbo frame, so that a check fills at least one packet.
+	pathCheckSize = 9000
+	// pathCheckTimeout bounds one check, because a peer can hang while its connection stays healthy.
+	pathCheckTimeout = 30 * time.Second
+)
 
 // checkPath clears problem from l.pathProblem once a large message has reached the peer. It uses a
 // connection of its own, because a lost packet would hold up the small messages that still arrive.
@@ -46,7 +51,7 @@ func (c *connection) deliversLargeMessage(ctx context.Context) bool {
 	req := c.helloRequest(c.lastEpoch.Load())
 	req.ProtoReflect().SetUnknown(protowire.AppendBytes(tag, padding))
 
-	ctx, cancel := context.WithTimeout(ctx, unaryTimeout)
+	ctx, cancel := context.WithTimeout(ctx, pathCheckTimeout)
 	defer cancel()
 	_, err = transportv1.NewRaftTransportClient(conn).Hello(ctx, req)
 	return ctx.Err() == nil && !isNetworkFailure(err)

@@ -1,7 +1,6 @@
 package transport
 
 import (
-	"context"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,12 +13,8 @@ import (
 	transportv1 "raftlab/proto/raftlab/transport/v1"
 )
 
-const (
-	// unaryTimeout bounds a Send RPC, because a peer can hang while its connection stays healthy.
-	unaryTimeout = 30 * time.Second
-	// maxUnorderedCalls bounds the RPCs of one lane for which it does not wait.
-	maxUnorderedCalls = 64
-)
+// maxUnorderedCalls bounds the RPCs of one lane for which it does not wait.
+const maxUnorderedCalls = 64
 
 // isUnordered reports whether later messages may overtake m at no cost. Raft keeps the highest
 // commit index, acknowledged index and ReadIndex round that it has seen, in whatever order they come.
@@ -77,7 +72,7 @@ func (u *unarySender) startCall(call func() error) error {
 		return u.failure
 	default:
 	}
-	u.slots <- struct{}{} // calls end when they time out or the sender is canceled
+	u.slots <- struct{}{} // calls end when the connection fails or the sender is canceled
 	u.calls.Go(func() {
 		defer func() { <-u.slots }()
 		if call() != nil {
@@ -100,12 +95,12 @@ func (u *unarySender) call(conn *grpc.ClientConn, f *frame) error {
 }
 
 // invoke makes one RPC, and records its round-trip time or its failure.
+//
+// Like a stream, the RPC has no deadline, and fails when its connection does. With any deadline, an
+// append that needs longer on a slow link would be retried forever.
 func (u *unarySender) invoke(conn *grpc.ClientConn, method string, req, resp any) error {
-	ctx, cancel := context.WithTimeout(u.ctx, unaryTimeout)
-	defer cancel()
-
 	start := time.Now()
-	err := conn.Invoke(ctx, method, req, resp, grpc.StaticMethod())
+	err := conn.Invoke(u.ctx, method, req, resp, grpc.StaticMethod())
 	if err != nil {
 		if status.Code(err) != codes.Canceled {
 			u.callFailure.CompareAndSwap(nil, new(err))

@@ -417,3 +417,17 @@ func TestLearnerIsPromotedUnderLoad(t *testing.T) {
 		assert.NoError(t, err)
 	})
 }
+
+// The backlog is one append, which takes 50 s. A deadline would make the leader start over each time.
+func TestSlowAppendArrives(t *testing.T) {
+	for _, peerTransport := range []string{transport.PeerTransportUnary, transport.PeerTransportStream} {
+		synctest.Test(t, func(t *testing.T) {
+			c := startCatchUpCluster(t, 1, 100_000,
+				"chunking none log-retention 2MiB append-size 2MiB inflight-bytes 2MiB peer-transport "+peerTransport)
+			for i := range c.keys {
+				c.put(i)
+			}
+			assert.InDelta(t, 50, c.await(c.join(2, catchUpData/50)), 5, peerTransport)
+		})
+	}
+}
