@@ -114,7 +114,7 @@ func (r *remoteNode) detectCrashes(ctx context.Context) {
 // refusesConnections probes the peer's address in the membership, and the one that it has announced
 // if that differs. The lanes may be using either.
 func (r *remoteNode) refusesConnections(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, r.handshakeTimeout())
 	defer cancel()
 	// The probe carries no bytes that the emulated link could delay or hold back.
 	if r.link.waitWhilePartitioned(ctx) != nil || timer.Sleep(ctx, 2*r.link.faults().Delay) != nil {

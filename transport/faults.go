@@ -43,7 +43,7 @@ type Faults struct {
 }
 
 const (
-	// maxLinkDelay bounds Faults.Delay. With a longer delay, handshakes would time out.
+	// maxLinkDelay bounds Faults.Delay. With a longer delay, the servers would abandon handshakes.
 	maxLinkDelay = 500 * time.Millisecond
 	// maxLinkLoss bounds Faults.Loss. Beyond it, TCP mostly waits for timeouts, which the link does not model.
 	maxLinkLoss  = 0.1

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -177,4 +178,22 @@ func TestWriteRejectedInPartitionStaysUnapplied(t *testing.T) {
 		return errorOf(learner.kv.Put(ctx, &kvv1.PutRequest{Key: []byte("later")})) == nil
 	})
 	assert.False(t, leader.hasKey("rejected"))
+}
+
+// With TLS, a handshake takes three round trips, which is 3 s at the longest link-delay.
+func TestNodesConnectWithTLSOverTheLongestLink(t *testing.T) {
+	dir := t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		c := newVirtualCluster(t)
+		withSettings := c.withSettings(t, "link-delay", "500ms", "tick", "1s")
+		options := func(o *Options) {
+			withSettings(o)
+			withTLS(t, dir)(o)
+		}
+		leader, learner := startCluster(t, 1, options)[0], startNode(t, 2, options)
+		_, err := leader.cluster.AddLearner(t.Context(), &clusterv1.AddLearnerRequest{Id: 2, Address: learner.Addr()})
+		require.NoError(t, err)
+		time.Sleep(20 * time.Second)
+		assert.Equal(t, leader.ID(), learner.Leader())
+	})
 }
