@@ -38,6 +38,8 @@ type Config struct {
 	// MaxQueueBytes bounds the total size of the messages queued in one lane. An empty queue
 	// accepts a message of any size.
 	MaxQueueBytes int64
+	// MaxQueueLength bounds their number, however small they are. A value below 65,536 selects that bound.
+	MaxQueueLength int
 	// GRPCWindow is the HTTP/2 flow-control window of streams and connections, in bytes. Zero
 	// selects gRPC's dynamic window.
 	GRPCWindow int

@@ -74,7 +74,7 @@ func TestDequeueMerged(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			q := newSendQueue(1<<20, new(peerCounters))
+			q := newSendQueue(1<<20, minQueueLength, new(peerCounters))
 			var originals messages
 			for _, m := range test.queued {
 				originals = append(originals, proto.CloneOf(m))
@@ -185,7 +185,7 @@ func TestUnorderedCallFailsTheSender(t *testing.T) {
 func TestRepeatedProbesShareAnRPC(t *testing.T) {
 	var sent sentRange
 	sent.add(appendMessage(5, 10))
-	q := newSendQueue(1<<20, new(peerCounters))
+	q := newSendQueue(1<<20, minQueueLength, new(peerCounters))
 	for range 100 {
 		m := appendMessage(5)
 		q.enqueue(queuedMessage{message: m, size: maxEncodedSize(m)})

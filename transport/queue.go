@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// maxQueuedMessages bounds the length of a queue, however small the messages are.
-	maxQueuedMessages = 1 << 16
+	// minQueueLength is the lowest bound on the length of a queue; see Config.MaxQueueLength.
+	minQueueLength = 1 << 16
 	// maxRetainedMessages bounds the capacity that a queue keeps after a burst.
 	maxRetainedMessages = 4096
 )
@@ -34,9 +34,10 @@ func maxEncodedSize(m *pb.Message) int {
 // sendQueue is a bounded queue with many producers and one consumer, the lane's goroutine. It drops
 // messages instead of blocking.
 type sendQueue struct {
-	maxBytes int64
-	counters *peerCounters
-	ready    chan struct{} // has capacity 1; signaled when the queue becomes non-empty
+	maxBytes  int64
+	maxLength int
+	counters  *peerCounters
+	ready     chan struct{} // has capacity 1; signaled when the queue becomes non-empty
 
 	// bytes is the size of all messages that have not been released, which includes those that the
 	// lane has dequeued and is still sending.
@@ -49,8 +50,8 @@ type sendQueue struct {
 	overflowed bool // since the last dequeueAll
 }
 
-func newSendQueue(maxBytes int64, counters *peerCounters) *sendQueue {
-	return &sendQueue{maxBytes: maxBytes, counters: counters, ready: make(chan struct{}, 1)}
+func newSendQueue(maxBytes int64, maxLength int, counters *peerCounters) *sendQueue {
+	return &sendQueue{maxBytes: maxBytes, maxLength: maxLength, counters: counters, ready: make(chan struct{}, 1)}
 }
 
 // enqueue adds a message, or drops it if the queue is closed or full. It returns true for the first
@@ -64,7 +65,7 @@ func (q *sendQueue) enqueue(m queuedMessage) (firstOverflow bool) {
 	switch {
 	case q.closed:
 		q.counters.DroppedDisconnected.Add(1)
-	case exceedsBytes || len(q.pending) >= maxQueuedMessages:
+	case exceedsBytes || len(q.pending) >= q.maxLength:
 		q.counters.DroppedQueueFull.Add(1)
 		firstOverflow = !q.overflowed
 		q.overflowed = true

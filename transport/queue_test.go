@@ -19,7 +19,7 @@ import (
 
 func TestQueue(t *testing.T) {
 	count := new(peerCounters)
-	q := newSendQueue(1000, count)
+	q := newSendQueue(1000, minQueueLength, count)
 	push := func(size int) string {
 		full := count.DroppedQueueFull.Load()
 		before := count.dropped()
@@ -171,9 +171,20 @@ func TestQueueMergesHeartbeats(t *testing.T) {
 		"another type":        {queued: periodic, next: message(pb.MsgHeartbeat, 3, "")},
 		"not a heartbeat":     {queued: ack, next: ack},
 	} {
-		q := newSendQueue(1000, new(peerCounters))
+		q := newSendQueue(1000, minQueueLength, new(peerCounters))
 		q.enqueue(queuedMessage{message: test.queued, size: 10})
 		assert.Equal(t, test.want != nil, q.mergeHeartbeat(test.next), name)
 		assert.Same(t, cmp.Or(test.want, test.queued), q.dequeueAll()[0].message, name)
+	}
+}
+
+func TestQueueLengthFollowsTheConfig(t *testing.T) {
+	for configured, want := range map[int]int{0: minQueueLength, 70_000: 70_000} {
+		cfg := Config{MaxQueueBytes: 1 << 20, MaxQueueLength: configured}
+		q := newLane(logLane, &remoteNode{localNode: &localNode{cfg: cfg}, counters: new(peerCounters)}).queue
+		for range want + 1 {
+			q.enqueue(queuedMessage{size: 1})
+		}
+		assert.Len(t, q.dequeueAll(), want)
 	}
 }

@@ -97,6 +97,7 @@ func TestSettingsReachTheirComponents(t *testing.T) {
 		{"inflight-bytes=17MiB", "raft", "InflightBytes:17825792 "},
 		{"inflight-bytes=1GiB", "transport", "MaxQueueBytes:2147483648 "},
 		{"inflight-messages=7", "raft", "InflightMsgs:7 "},
+		{"inflight-messages=70000", "transport", "MaxQueueLength:140000 "},
 		{"inflight-read-rounds=7", "raft", "InflightReadRounds:7 "},
 		{"peer-transport=unary", "raft", "InflightReadRounds:1 "},
 		{"storage=memory", "raft", "WAL:<nil>"},
