@@ -39,8 +39,8 @@ type Config struct {
 	// InflightBytes limits their total size (raft.Config.MaxInflightBytes), which the last append may
 	// exceed. It must be at least AppendSize, or 0 for no limit.
 	InflightBytes uint64
-	// InflightReadRounds limits the number of ReadIndex rounds that this node has in flight. It must
-	// be at least 1.
+	// InflightReadRounds limits the number of ReadIndex rounds that this node has in flight, not
+	// counting overdue ones. It must be at least 1.
 	InflightReadRounds int
 
 	// Batching decides how many writes share a proposal.

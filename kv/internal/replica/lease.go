@@ -19,7 +19,8 @@ import (
 // A confirmed ReadIndex round that started at time t proves that a quorum heard from this leader
 // after t. Each node in that quorum promises that, for the next ElectionTicks ticks, it neither
 // votes for another candidate (see renewPromise) nor campaigns itself (Raft's election timeout is
-// at least that long). Any new leader needs a vote from that quorum.
+// at least that long). Any new leader needs a vote from that quorum. The time of the confirmation
+// proves nothing, so a slow round yields a short lease, or none.
 //
 // However, n ticks can pass in little more than n-2 tick intervals: the first tick may be a late
 // one that is delivered immediately because the goroutine was busy, and the second may be due right

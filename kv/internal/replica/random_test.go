@@ -564,8 +564,7 @@ func (env *testCluster) deliver(i int) {
 	env.inFlight = slices.Delete(env.inFlight, i, i+1)
 	from := env.nodes[m.GetFrom()-1]
 	to := env.nodes[m.GetTo()-1]
-	isCut := from.id == env.partitioned || to.id == env.partitioned || env.brokenLinks[[2]uint64{from.id, to.id}]
-	lost := isCut || env.rng.Float64() < env.lossRate
+	lost := env.isCut(m) || env.rng.Float64() < env.lossRate
 	if m.GetType() == raftpb.MsgSnap {
 		view := from.core.snapshots.viewFor(m)
 		lost = lost || view == nil
@@ -575,9 +574,20 @@ func (env *testCluster) deliver(i int) {
 		from.core.ReportSnapshot(to.id, !lost)
 		from.advance()
 	}
-	if lost {
-		return
+	if !lost {
+		env.receive(m)
 	}
+}
+
+// isCut reports whether a partition or a broken link would drop m.
+func (env *testCluster) isCut(m *raftpb.Message) bool {
+	from, to := m.GetFrom(), m.GetTo()
+	return from == env.partitioned || to == env.partitioned || env.brokenLinks[[2]uint64{from, to}]
+}
+
+// receive passes a message that has crossed the network to its recipient.
+func (env *testCluster) receive(m *raftpb.Message) {
+	to := env.nodes[m.GetTo()-1]
 	if to.core.role == raft.StateLeader && !to.core.sent.covers(m) {
 		env.t.Fatalf("node %d would reject a legitimate message: %s", to.id, raft.DescribeMessage(m, describeEntry))
 	}
@@ -672,6 +682,7 @@ func (n *testNode) checkInvariants() {
 	n.checkLog()
 	n.checkTransfers()
 	n.checkPacer()
+	n.checkRounds()
 	if n.core.role == raft.StateLeader {
 		if other := n.env.leaders[n.term]; other != 0 && other != n.id {
 			t.Fatalf("nodes %d and %d are both leaders of term %d", other, n.id, n.term)

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"encoding/binary"
+	"fmt"
 	"slices"
 	"time"
 
@@ -29,31 +30,44 @@ const walStallMemory = time.Minute
 // Up to Config.InflightReadRounds rounds are pipelined, spread evenly over a round trip. With n of
 // them, a read waits for 1/n of a round trip at most, and then for its own round.
 //
+// A round without a timely response is overdue. It may be lost, so it no longer counts as in flight,
+// and a retry with a new context takes its place (pitfall 12). But it may also be merely slow, like
+// every retry, so its response remains valid until all reads that it could confirm have timed out.
+//
 // A read moves from waiting to rounds to confirmedBatches, and completes when the store has
 // applied its read index.
 type readIndexQueue struct {
 	incarnation     uint64
 	maxRounds       int
-	retryAfterTicks int // age at which a round is presumed lost; adapts to the round-trip time
-	minRetryTicks   int // lower bound of retryAfterTicks
-	maxRetryTicks   int // upper bound of retryAfterTicks
-	timeoutTicks    int // how long a read waits for confirmation, and then for its index
+	retryAfterTicks int   // age at which a round is overdue; adapts to the round-trip time
+	minRetryTicks   int   // lower bound of retryAfterTicks
+	maxRetryTicks   int   // upper bound of retryAfterTicks
+	timeoutTicks    int   // how long a read waits for confirmation, and then for its index
+	errUnconfirmed  error // of a read that has timed out before its confirmation
 
 	sequence  uint64        // ID of the last round started
 	waiting   []pendingRead // reads for the next round
-	rounds    []readRound   // in flight, oldest first; all of one term
 	roundTrip time.Duration // duration of the last confirmed round
 	wakeAt    time.Time     // when the next round is due, if only its start time holds it back
 	lastStart time.Time     // of the last round
 	isHeld    bool          // the next round has had to wait for those in flight
 
+	// rounds holds the unconfirmed rounds, oldest first: the overdue ones, and then those in flight.
+	//
+	// Invariant: all are of one term, and the reads of each arrived before it started. A response
+	// therefore confirms the reads of its own round and of the earlier ones, and no others.
+	//
+	// At most maxRounds become overdue in minRetryTicks, and none is kept for more than timeoutTicks.
+	rounds  []readRound
+	overdue int // the number of overdue rounds
+
 	confirmedBatches []confirmedBatch // sorted by index
 	ticks            int
-	lastExpiryTick   int       // tick at which confirmedBatches was last checked for timeouts
+	lastExpiryTick   int       // tick at which the reads were last checked for timeouts
 	lastWALStall     time.Time // the last tick at which the WAL was stalled
 }
 
-// readRound is a ReadIndex round in flight.
+// readRound is a ReadIndex round that has not been confirmed.
 type readRound struct {
 	id        uint64
 	term      uint64
@@ -66,6 +80,8 @@ type readRound struct {
 	// started. Raft's numbers are not the IDs, because they also count the rounds of followers.
 	lastHeartbeat uint64
 }
+
+func (r readRound) hasReads() bool { return len(r.reads) > 0 }
 
 // pendingRead is a read that has not completed.
 type pendingRead struct {
@@ -90,6 +106,9 @@ func (q *readIndexQueue) init(cfg Config) {
 	q.maxRetryTicks = max(q.minRetryTicks, cfg.ElectionTicks)
 	q.retryAfterTicks = q.minRetryTicks
 	q.timeoutTicks = 3 * cfg.ElectionTicks
+	q.errUnconfirmed = fmt.Errorf("%w confirmed the read within three election timeouts (%v): "+
+		"see raftkv cluster status, and raise election-ticks if the nodes are this slow to respond",
+		ErrNoLeader, time.Duration(q.timeoutTicks)*cfg.Tick)
 }
 
 // add queues a read for the next round.
@@ -98,24 +117,37 @@ func (q *readIndexQueue) add(read pendingRead) {
 	q.waiting = append(q.waiting, read)
 }
 
-// tick retries the rounds in flight, with exponential backoff, if they appear to be lost.
+// inFlight returns the unconfirmed rounds that are not overdue.
+func (q *readIndexQueue) inFlight() []readRound { return q.rounds[q.overdue:] }
+
+// tick declares the rounds in flight overdue, with exponential backoff, if they appear to be lost.
 func (q *readIndexQueue) tick() {
 	q.ticks++
-	if len(q.rounds) > 0 && q.ticks-q.rounds[0].startTick >= q.retryAfterTicks {
+	if rounds := q.inFlight(); len(rounds) > 0 && q.ticks-rounds[0].startTick >= q.retryAfterTicks {
 		q.retryAfterTicks = min(2*q.retryAfterTicks, q.maxRetryTicks)
-		q.retry()
+		q.overdue = len(q.rounds)
 	}
 }
 
-// retry abandons the rounds in flight and returns their reads to the queue. The next round gets a
-// new context, because a response to an old one may still arrive (pitfall 12).
-func (q *readIndexQueue) retry() {
+// needsRound reports whether there is a read that no round in flight would confirm.
+func (q *readIndexQueue) needsRound() bool {
+	return len(q.waiting) > 0 || len(q.inFlight()) == 0 && slices.ContainsFunc(q.rounds, readRound.hasReads)
+}
+
+// abandonRounds returns the reads of all rounds to the queue. Responses to those rounds are ignored.
+func (q *readIndexQueue) abandonRounds() {
 	var reads []pendingRead
 	for _, round := range q.rounds {
 		reads = append(reads, round.reads...)
 	}
 	q.waiting = append(reads, q.waiting...)
-	resetSlice(&q.rounds)
+	q.dropRounds(len(q.rounds))
+}
+
+// dropRounds forgets the n oldest rounds.
+func (q *readIndexQueue) dropRounds(n int) {
+	q.rounds = slices.Delete(q.rounds, 0, n)
+	q.overdue = max(0, q.overdue-n)
 }
 
 // isReadIndexUnsafe reports whether Raft would confirm a ReadIndex request without justification.
@@ -132,27 +164,28 @@ func (c *core) isReadIndexUnsafe() bool {
 	return voters[0] != c.cfg.ID || c.committedTerm != c.term
 }
 
-// maybeStartRound starts a round if reads are waiting or the lease needs to be renewed, and the
+// maybeStartRound starts a round if reads need one or the lease needs to be renewed, and the
 // rounds in flight leave room for another.
 func (q *readIndexQueue) maybeStartRound(c *core) {
 	q.wakeAt = time.Time{}
 	if len(q.rounds) > 0 && q.rounds[0].term != c.term {
-		q.retry()
+		q.abandonRounds()
 	}
-	if len(q.rounds) >= q.maxRounds || c.leader == raft.None {
+	inFlight := q.inFlight()
+	if len(inFlight) >= q.maxRounds || c.leader == raft.None {
 		q.isHeld = len(q.waiting) > 0 && c.leader != raft.None
 		return
 	}
-	if c.isWaiting() || len(q.waiting) == 0 && !c.shouldRenewLease() {
+	if c.isWaiting() || !q.needsRound() && !c.shouldRenewLease() {
 		return
 	}
 	if c.role == raft.StateLeader && c.isReadIndexUnsafe() {
 		return
 	}
 	minInterval := minRoundInterval(q.roundTrip)
-	if n := len(q.rounds); n > 0 {
+	if n := len(inFlight); n > 0 {
 		interval := max(minInterval, q.roundTrip/time.Duration(q.maxRounds))
-		if due := q.rounds[n-1].start.Add(interval); c.now.Before(due) {
+		if due := inFlight[n-1].start.Add(interval); c.now.Before(due) {
 			q.wakeAt = due
 			q.isHeld = interval > minInterval
 			return
@@ -196,11 +229,11 @@ func (q *readIndexQueue) findRound(ctx []byte) int {
 
 // isRenewingLease reports whether a round that renews the lease is in flight.
 func (q *readIndexQueue) isRenewingLease() bool {
-	return slices.ContainsFunc(q.rounds, func(round readRound) bool { return round.renewsLease })
+	return slices.ContainsFunc(q.inFlight(), func(round readRound) bool { return round.renewsLease })
 }
 
-// handleReadState handles Raft's confirmation of a round. A round that started in an earlier term
-// is retried instead, because leadership may have changed since.
+// handleReadState handles Raft's confirmation of a round, which may be overdue. A round that started
+// in an earlier term is retried instead, because leadership may have changed since.
 func (q *readIndexQueue) handleReadState(c *core, rs raft.ReadState) {
 	i := q.findRound(rs.RequestCtx)
 	if i < 0 {
@@ -208,7 +241,7 @@ func (q *readIndexQueue) handleReadState(c *core, rs raft.ReadState) {
 	}
 	round := q.rounds[i]
 	if round.term != c.term {
-		q.retry()
+		q.abandonRounds()
 		return
 	}
 
@@ -218,13 +251,13 @@ func (q *readIndexQueue) handleReadState(c *core, rs raft.ReadState) {
 	q.roundTrip = c.now.Sub(round.start)
 	q.retryAfterTicks = min(max(q.minRetryTicks, 2*(q.ticks-round.startTick+1)), q.maxRetryTicks)
 
-	// The reads of earlier rounds, whose messages were lost, also arrived before this one started.
+	// The reads of earlier rounds, whose messages are lost or late, also arrived before this one started.
 	for _, confirmed := range q.rounds[:i+1] {
-		if len(confirmed.reads) > 0 {
+		if confirmed.hasReads() {
 			q.waitForIndex(rs.Index, confirmed.reads, c.now.Sub(c.startTime))
 		}
 	}
-	q.rounds = slices.Delete(q.rounds, 0, i+1)
+	q.dropRounds(i + 1)
 }
 
 // waitForIndex arranges for reads to complete once index is applied.
@@ -255,17 +288,25 @@ func (q *readIndexQueue) completeApplied(c *core, eff *effects) {
 // expire fails the reads that have timed out, whether they are waiting for a leader or for their
 // index.
 func (q *readIndexQueue) expire(c *core, eff *effects) {
-	for i := range q.rounds {
-		q.rounds[i].reads = q.expireUnconfirmed(q.rounds[i].reads, eff)
+	if q.lastExpiryTick == q.ticks {
+		return
 	}
+	q.lastExpiryTick = q.ticks
+
+	obsolete := 0 // rounds that are too old to have any reads left, or to yield a lease
+	for i := range q.rounds {
+		round := &q.rounds[i]
+		round.reads = q.expireUnconfirmed(round.reads, eff)
+		if q.ticks-round.startTick >= q.timeoutTicks {
+			obsolete++
+		}
+	}
+	q.dropRounds(obsolete)
 	q.waiting = q.expireUnconfirmed(q.waiting, eff)
 
-	if q.lastExpiryTick != q.ticks {
-		q.lastExpiryTick = q.ticks
-		q.expireConfirmed(c, eff)
-		if c.isLeaderless() || c.hasLostQuorum() {
-			q.failFast(c, eff)
-		}
+	q.expireConfirmed(c, eff)
+	if c.isLeaderless() || c.hasLostQuorum() {
+		q.failFast(c, eff)
 	}
 }
 
@@ -309,7 +350,7 @@ func (q *readIndexQueue) expireUnconfirmed(reads []pendingRead, eff *effects) []
 		expired++
 	}
 	if expired > 0 {
-		eff.completeReads(reads[:expired], ErrNoLeader)
+		eff.completeReads(reads[:expired], q.errUnconfirmed)
 	}
 	return reads[expired:]
 }
@@ -337,13 +378,12 @@ func (q *readIndexQueue) expireConfirmed(c *core, eff *effects) {
 
 // hasPending reports whether any read has not completed yet.
 func (q *readIndexQueue) hasPending() bool {
-	hasReads := func(round readRound) bool { return len(round.reads) > 0 }
-	return len(q.waiting)+len(q.confirmedBatches) > 0 || slices.ContainsFunc(q.rounds, hasReads)
+	return len(q.waiting)+len(q.confirmedBatches) > 0 || slices.ContainsFunc(q.rounds, readRound.hasReads)
 }
 
 // failAll fails all pending reads.
 func (q *readIndexQueue) failAll(err error, eff *effects) {
-	q.retry()
+	q.abandonRounds()
 	for _, batch := range q.confirmedBatches {
 		q.waiting = append(q.waiting, batch.reads...)
 	}
