@@ -2,6 +2,7 @@ package scan
 
 import (
 	"encoding/binary"
+	"fmt"
 	"sync"
 	"time"
 
@@ -25,7 +26,7 @@ const (
 const pageTokenHeaderSize = 16
 
 var (
-	errPageTokenExpired = &rpcerror.Error{
+	errPageTokenUnknown = &rpcerror.Error{
 		Code:    codes.FailedPrecondition,
 		Applied: kvv1.Applied_APPLIED_NO,
 		Message: "page token expired, or belongs to another node",
@@ -43,8 +44,9 @@ var (
 // pinnedViews keeps the views of the scans in progress, so that all pages of a scan come from the
 // same revision. It is safe for concurrent use.
 type pinnedViews struct {
-	nodeID uint64
-	ttl    time.Duration // how long a view stays pinned after each page
+	nodeID  uint64
+	firstID uint64        // the IDs of this run start after it
+	ttl     time.Duration // how long a view stays pinned after each page
 
 	mu     sync.Mutex
 	lastID uint64
@@ -61,7 +63,7 @@ type pinnedView struct {
 
 // newPinnedViews returns an empty set whose IDs start after firstID.
 func newPinnedViews(nodeID, firstID uint64, ttl time.Duration) *pinnedViews {
-	return &pinnedViews{nodeID: nodeID, ttl: ttl, lastID: firstID, byID: map[uint64]*pinnedView{}}
+	return &pinnedViews{nodeID: nodeID, firstID: firstID, ttl: ttl, lastID: firstID, byID: map[uint64]*pinnedView{}}
 }
 
 // pin stores the view of a scan over keys and returns its ID.
@@ -114,7 +116,7 @@ func (p *pinnedViews) resume(token []byte, keys keyRange) (id uint64, nextKey []
 	pinned := p.byID[id]
 	switch {
 	case pinned == nil:
-		return 0, nil, nil, errPageTokenExpired
+		return 0, nil, nil, p.expiredError(token, id)
 	case !pinned.keys.equal(keys):
 		return 0, nil, nil, errPageTokenMismatch
 	case !keys.contains(nextKey):
@@ -122,11 +124,27 @@ func (p *pinnedViews) resume(token []byte, keys keyRange) (id uint64, nextKey []
 	case pinned.view == nil:
 		return 0, nil, nil, errPageTokenReleased
 	case !pinned.expiry.Stop():
-		return 0, nil, nil, errPageTokenExpired
+		return 0, nil, nil, p.expiredError(token, id)
 	}
 	pinned.active = true
 	pinned.expiry.Reset(p.ttl)
 	return id, nextKey, pinned.view, nil
+}
+
+// expiredError returns the error for a token whose pin is gone. Nothing is kept of such a pin, so the
+// error names every limit that may have ended it. p.mu must be held.
+func (p *pinnedViews) expiredError(token []byte, id uint64) error {
+	age := p.lastID - id // in scans; wraps around like the IDs
+	if p.closed || Issuer(token) != p.nodeID || age >= p.lastID-p.firstID {
+		return errPageTokenUnknown
+	}
+	message := fmt.Sprintf("page token expired: it is valid for scan-pin-time=%v after each page", p.ttl)
+	if age >= maxPins && p.ttl > excessPinTTL {
+		message += fmt.Sprintf(", but a scan on its first or last page ends %v after %d newer scans have started",
+			excessPinTTL, maxPins)
+	}
+	message += "; restart the scan, and renew the token while you process a page"
+	return &rpcerror.Error{Code: codes.FailedPrecondition, Applied: kvv1.Applied_APPLIED_NO, Message: message}
 }
 
 // finish records that a scan has reached its last page. Its view stays pinned only in case the client

@@ -222,7 +222,11 @@ func TestPageTokens(t *testing.T) {
 		}
 		time.Sleep(s.pins.ttl)
 		synctest.Wait()
-		kvtest.RequireStatus(t, next(token), codes.FailedPrecondition, notApplied, expired)
+		const limit = "page token expired: it is valid for scan-pin-time=%v after each page%s; " +
+			"restart the scan, and renew the token while you process a page"
+		kvtest.RequireStatus(t, next(token), codes.FailedPrecondition, notApplied, fmt.Sprintf(limit, s.pins.ttl, ""))
+		earlierRun := s.pins.token(s.pins.firstID, []byte("k05"))
+		kvtest.RequireStatus(t, next(earlierRun), codes.FailedPrecondition, notApplied, expired)
 		n := len(s.pins.byID)
 		assert.Equal(t, 0, n, "%d views are still pinned", n)
 
@@ -240,8 +244,15 @@ func TestPageTokens(t *testing.T) {
 				require.NoError(t, next(token))
 			}
 		}
+		crowdedOut := first()
+		for range maxPins {
+			first()
+		}
 		time.Sleep(excessPinTTL)
 		synctest.Wait()
+		const guard = ", but a scan on its first or last page ends 1s after 64 newer scans have started"
+		kvtest.RequireStatus(t, next(crowdedOut), codes.FailedPrecondition, notApplied,
+			fmt.Sprintf(limit, s.pins.ttl, guard))
 		if n := len(s.pins.byID); n > maxPins+4 {
 			t.Errorf("%d views are pinned, more than %d", n, maxPins+4)
 		}
