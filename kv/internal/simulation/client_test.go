@@ -147,10 +147,11 @@ func (u *user) runOperation(ctx context.Context, value string, mode client.ReadM
 	}
 }
 
-// repeatAt sends lease reads or puts of one key to one machine until ctx is done.
-func (s *simulation) repeatAt(ctx context.Context, m *machine, kind string) {
+// newPinnedUser returns a user that calls only one machine. The caller must close its client.
+func (s *simulation) newPinnedUser(m *machine) *user {
 	u := &user{s: s, name: "127.0.3.1"}
-	c, err := client.New(client.Config{
+	var err error
+	u.client, err = client.New(client.Config{
 		Endpoints:     []string{m.address()},
 		EndpointsOnly: true,
 		DialOptions:   []grpc.DialOption{grpc.WithContextDialer(s.net.Dialer(u.name))},
@@ -158,23 +159,41 @@ func (s *simulation) repeatAt(ctx context.Context, m *machine, kind string) {
 	if err != nil {
 		panic(err)
 	}
-	defer c.Close() //nolint:errcheck // always nil
+	return u
+}
+
+// putFirstKey writes k0 and records the result.
+func (u *user) putFirstKey(ctx context.Context, value string) operation {
+	o := operation{client: u.name + "/put", kind: put, key: "k0", value: value, got: absent, call: u.s.now()}
+	r, err := u.client.Put(ctx, []byte(o.key), []byte(value))
+	o.setResult(r)
+	return u.record(o, err)
+}
+
+// getFirstKey reads k0 and records the result.
+func (u *user) getFirstKey(ctx context.Context, mode client.ReadMode) operation {
+	o := operation{client: u.name + "/get", kind: get, key: "k0", value: absent, got: absent, call: u.s.now()}
+	r, err := u.client.Get(ctx, []byte(o.key), mode)
+	o.setResult(r)
+	return u.record(o, err)
+}
+
+// repeatAt sends lease reads or puts of one key to one machine until ctx is done.
+func (s *simulation) repeatAt(ctx context.Context, m *machine, kind string) {
+	u := s.newPinnedUser(m)
+	defer u.client.Close() //nolint:errcheck // always nil
 	for count := 0; timer.Sleep(ctx, 50*time.Millisecond) == nil; count++ {
-		o := operation{client: u.name + "/" + kind, kind: kind, key: "k0", value: absent, got: absent, call: s.now()}
-		var r interface{ GetRevision() uint64 }
 		if kind == put {
-			o.value = fmt.Sprintf("%s.%d", u.name, count)
-			r, err = c.Put(ctx, []byte(o.key), []byte(o.value))
+			u.putFirstKey(ctx, fmt.Sprintf("%s.%d", u.name, count))
 		} else {
-			r, err = c.Get(ctx, []byte(o.key), client.ReadLease)
+			u.getFirstKey(ctx, client.ReadLease)
 		}
-		o.setResult(r)
-		u.record(o, err)
 	}
 }
 
-// record adds an operation to the history, unless it definitely had no effect.
-func (u *user) record(o operation, err error) {
+// record adds an operation to the history, unless it definitely had no effect. It returns the
+// completed operation.
+func (u *user) record(o operation, err error) operation {
 	s := u.s
 	o.returned = s.now()
 	o.unknown = err != nil
@@ -194,6 +213,7 @@ func (u *user) record(o operation, err error) {
 	if err == nil || (o.kind != get && client.Applied(err) != kvv1.Applied_APPLIED_NO) {
 		s.history = append(s.history, o)
 	}
+	return o
 }
 
 // scan reads all keys with one scan, and records a get for each of them.

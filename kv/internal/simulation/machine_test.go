@@ -80,6 +80,12 @@ func (m *machine) node() (n *node.Node) {
 	return n
 }
 
+// leads reports whether the machine's node believes that it is the leader.
+func (m *machine) leads() bool {
+	n := m.node()
+	return n != nil && n.Leader() == n.ID()
+}
+
 // hasFailed reports whether the node has exited with an error, or is still shutting down after a
 // failed fsync. An exit because of the node's removal is no failure. A node that is only about to be
 // removed may still be needed, because it can be the only voter.
@@ -133,6 +139,7 @@ func (m *machine) start() {
 		PeerDial:       dial,
 		ClientListener: m.s.net.Listen(m.address()),
 		PeerListener:   m.s.net.Listen(m.host + ":2"),
+		DiskSeed:       &m.s.seed,
 		Logger:         slog.New(slog.NewTextHandler(m, nil)),
 	}
 	testhook.SetNodeFS(&o, disk)

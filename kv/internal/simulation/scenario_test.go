@@ -45,13 +45,18 @@ func otherBatchingStrategies() (names []string) {
 	return names
 }
 
-// configure applies the simulation's settings to the configuration of a node.
-func (s *simulation) configure(m *machine, c *node.Config) {
+// applySettings applies the settings that all nodes share.
+func (s *simulation) applySettings(c *node.Config) {
 	for name, value := range s.settings {
 		if err := c.Set(name, value); err != nil {
 			panic(err)
 		}
 	}
+}
+
+// configure applies the simulation's settings to the configuration of a node.
+func (s *simulation) configure(m *machine, c *node.Config) {
+	s.applySettings(c)
 	if s.settings["log-retention"] != "" {
 		c.LogRetentionEntries = 20
 	}
@@ -77,6 +82,11 @@ func (s *simulation) chooseParameters() (nodes int) {
 		s.settings["peer-transport"] = "unary"
 	}
 	s.chooseLoop()
+	if s.seed%11%2 == 0 { // the period shares no factor with those of the other choices
+		// A much longer tail has fsyncs of over a second, which would be a second fault in a rolling restart.
+		s.settings["disk-delay"] = "5ms"
+		s.settings["disk-delay-p99"] = "25ms"
+	}
 	s.leaseReadsPaused.Store(s.rng.IntN(2) == 0)
 	if s.rng.IntN(4) == 0 {
 		s.maxValueSize = 200 << 10
@@ -213,6 +223,7 @@ func (s *simulation) run() {
 
 	s.tolerateOneFault()
 	s.suspectLiveLeader()
+	s.deposeSlowLeader()
 	s.rollingRestart()
 	if s.joinCount == 0 && s.rng.IntN(4) == 0 {
 		a.migrate()
@@ -366,7 +377,7 @@ func (s *simulation) injectFaults(ctx context.Context) {
 // leaderOr returns a machine whose node believes that it leads, or fallback if there is none.
 func (s *simulation) leaderOr(fallback *machine) *machine {
 	for _, m := range s.allMachines() {
-		if n := m.node(); n != nil && n.Leader() == n.ID() {
+		if m.leads() {
 			return m
 		}
 	}
@@ -389,16 +400,21 @@ func (s *simulation) resetAndRefuse(m *machine) {
 	}
 }
 
-// injectFault injects a random fault into a machine and returns its description. The fault lasts
-// until heal is called.
-func (s *simulation) injectFault(m *machine) (fault string) {
-	var in, out []simnet.Route
+// routesOf returns the routes from the other machines to m, and those back.
+func (s *simulation) routesOf(m *machine) (in, out []simnet.Route) {
 	for _, other := range s.allMachines() {
 		if other != m {
 			in = append(in, simnet.Route{From: other.host, To: m.host})
 			out = append(out, simnet.Route{From: m.host, To: other.host})
 		}
 	}
+	return in, out
+}
+
+// injectFault injects a random fault into a machine and returns its description. The fault lasts
+// until heal is called.
+func (s *simulation) injectFault(m *machine) (fault string) {
+	in, out := s.routesOf(m)
 	oneInbound := in[s.rng.IntN(len(in))]
 	switch s.rng.IntN(15) {
 	case 0:

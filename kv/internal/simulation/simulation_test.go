@@ -24,6 +24,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"raftlab/internal/simnet"
@@ -42,8 +43,16 @@ func TestSimulation(t *testing.T) {
 	if testing.Short() {
 		seeds = 1
 	}
+	var ran uint64 // -run may select fewer
+	lateReads := 0
 	for seed := range seeds {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) { simulate(t, seed) })
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			ran++
+			lateReads += simulate(t, seed).lateReads
+		})
+	}
+	if ran == seeds && !testing.Short() {
+		assert.Positive(t, lateReads, "reads with late rounds across a change of leader")
 	}
 	duration, _ := time.ParseDuration(os.Getenv("RAFTLAB_SIMULATE"))
 	for start := time.Now(); time.Since(start) < duration; {
@@ -53,7 +62,7 @@ func TestSimulation(t *testing.T) {
 }
 
 // simulate runs one simulation and checks the history of its users for linearizability.
-func simulate(t *testing.T, seed uint64) {
+func simulate(t *testing.T, seed uint64) *simulation {
 	cryptotest.SetGlobalRandom(t, seed)
 	// A channel from one synctest bubble cannot be used in another. Two garbage collections empty
 	// every sync.Pool that might still hold one.
@@ -71,6 +80,8 @@ func simulate(t *testing.T, seed uint64) {
 	for _, f := range s.failures {
 		t.Errorf("%s\nto reproduce: RAFTLAB_SEED=%d go test -count=1 -v ./kv/internal/simulation", f, seed)
 	}
+	t.Logf("%d late reads across a change of leader", s.lateReads)
+	return s
 }
 
 // simulation is a cluster with its machines, network and users.
@@ -88,6 +99,8 @@ type simulation struct {
 	largeValueOdds int               // one in this many values has a random size up to maxValueSize
 	maxThinkTime   time.Duration     // maximum pause between two operations of a user
 	minSyncDelay   time.Duration     // the least latency of an fsync on any machine
+
+	lateReads int // slow reads that a leader served after its successor's write; see deposeSlowLeader
 
 	// rollingRestartSince is the value of now at which the rolling restart began, or 0 if none is
 	// in progress. During a rolling restart, no operation may fail.
