@@ -28,8 +28,9 @@ import (
 // requests pre-votes at once, and supports only the best candidate that it knows of: the one with
 // the longest log, and among those the one with the lowest ID. The others drop out.
 //
-// All of this ends when the election timeout expires. If the best candidate can't win, for example
-// because it receives no messages, Raft then elects a leader as usual.
+// All of this ends when the election timeout expires, unless a promise has left too little of it; see
+// failoverDeadline. If the best candidate can't win, for example because it receives no messages, Raft
+// then elects a leader as usual.
 type failover struct {
 	suspected bool
 	started   bool // whether the election has started
@@ -63,7 +64,7 @@ func (c *core) advanceFailover() {
 	s := c.rn.BasicStatus()
 	// A leadership transfer can start an election while this node is waiting.
 	overtaken := !f.started && s.Lead == raft.None
-	if c.ticks >= c.noVoteBefore || s.RaftState == raft.StateLeader || overtaken {
+	if c.ticks >= c.failoverDeadline() || s.RaftState == raft.StateLeader || overtaken {
 		*f = failover{}
 		return
 	}
@@ -73,7 +74,7 @@ func (c *core) advanceFailover() {
 		_ = c.rn.ForgetLeader() // can only fail with raft.ReadOnlyLeaseBased
 	}
 	if c.ticks >= f.campaignTick && !f.favorsOtherThan(c.cfg.ID) {
-		f.retryTicks = max(2*f.retryTicks, uint64(max(minRetryTicks, c.cfg.ElectionTicks/4)))
+		f.retryTicks = max(2*f.retryTicks, c.cfg.firstRetryTicks())
 		c.postponeRetry()
 		_ = c.rn.Campaign() // Raft ignores this on a learner
 	}
@@ -81,6 +82,16 @@ func (c *core) advanceFailover() {
 
 // minRetryTicks leaves at least two whole ticks for a step of an election.
 const minRetryTicks = 3
+
+// firstRetryTicks returns how long each step of the first attempt may take.
+func (c *Config) firstRetryTicks() uint64 { return uint64(max(minRetryTicks, c.ElectionTicks/4)) }
+
+// failoverDeadline returns the tick at which the election is left to Raft. A promise that has just been
+// renewed lasts for the whole election timeout, and Raft would add a random part of another. The
+// deadline therefore leaves time for an attempt and a retry after the promise.
+func (c *core) failoverDeadline() uint64 {
+	return max(c.noVoteBefore, c.promisedUntil+2*c.cfg.firstRetryTicks())
+}
 
 // postponeRetry is called at each step of this node's campaign: the pre-vote, the fsync of the new
 // term, and the vote. A retry would abort a campaign that is merely slow.

@@ -261,6 +261,61 @@ func TestFailoverWaitsForLeases(t *testing.T) {
 	}
 }
 
+// Wherever the crash falls between two renewals, the followers elect a leader as soon as their promises have
+// ended, and not before. Their ticks are out of phase, and messages take time.
+func TestFailoverInEveryPhaseOfALease(t *testing.T) {
+	for _, tt := range []struct{ nodes, electionTicks, delayTicks int }{
+		{nodes: 3, electionTicks: 10},
+		{nodes: 5, electionTicks: 10, delayTicks: 1},
+		{nodes: 3, electionTicks: 50, delayTicks: 4},
+	} {
+		longest := 0
+		for phase := range tt.electionTicks/2 + 1 {
+			env := votingCluster(t, tt.nodes, tt.electionTicks, uint64(phase))
+			leader, followers := env.nodes[0], env.nodes[1:]
+			for range tt.electionTicks + phase {
+				env.now = env.now.Add(leader.core.cfg.Tick)
+				env.tickDropping(raftpb.MsgSnap)
+				leader.core.ReadUnderLease(new(readResult), 0)
+				leader.runUntilIdle()
+				env.deliverAll()
+			}
+			promise := int(followers[0].core.promisedUntil - followers[0].core.ticks)
+			longest = max(longest, promise)
+			env.partitioned = 1
+			for _, n := range followers {
+				env.suspect(n.id)
+			}
+
+			// The pre-vote and the vote take a round trip each, and the favorite may have to ask twice.
+			limit := promise + 5*tt.delayTicks
+			var due []int // the tick at which each message in flight arrives
+			for tick := 1; env.leader() <= 1; tick++ {
+				require.LessOrEqual(t, tick, limit, "%+v, phase %d: ticks without a leader", tt, phase)
+				env.now = env.now.Add(leader.core.cfg.Tick)
+				for _, n := range followers {
+					n.core.Tick()
+					for n.runUntilIdle(); len(env.inFlight) > 0; {
+						for _, m := range env.inFlight[len(due):] {
+							sender := env.nodes[m.GetFrom()-1].core
+							require.GreaterOrEqual(t, sender.ticks, sender.promisedUntil, "%v during a promise", m.GetType())
+							due = append(due, tick+tt.delayTicks)
+						}
+						if due[0] > tick {
+							break
+						}
+						to := env.nodes[env.inFlight[0].GetTo()-1]
+						due = due[1:]
+						env.deliver(0)
+						to.runUntilIdle()
+					}
+				}
+			}
+		}
+		assert.Equal(t, tt.electionTicks, longest, "%+v: no crash came just after a renewal", tt)
+	}
+}
+
 // A response confirms a round whether or not it states a promise, but only one that does can
 // support a lease. A promise from before the round does not count.
 func TestLeaseRestsOnStatedPromises(t *testing.T) {
