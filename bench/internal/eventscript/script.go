@@ -151,6 +151,9 @@ func (s *Step) setNode(keyword, word string) error {
 	if !isID && word != NodeLeader && word != NodeFollower {
 		return fmt.Errorf("has an invalid node %q; expected leader, follower or a node ID", word)
 	}
+	if isID {
+		word = strconv.Itoa(id) // so that 02 and +2 are the same node as 2
+	}
 	switch {
 	case keyword != "from":
 		s.Node = word
@@ -201,6 +204,53 @@ func (sc Script) validateOrder() error {
 		}
 	}
 	return nil
+}
+
+// MissingNodeReason names the first step that needs a node which does not exist or has been killed, in a
+// cluster that starts with the given number of nodes. It returns "" if there is none. Only the trial can
+// tell which node a role stands for, so a kill of the leader or a follower merely leaves one node fewer.
+func (sc Script) MissingNodeReason(nodes int) string {
+	var kills []Step // whose nodes have not been restarted
+	joined := 0
+	for _, step := range sc {
+		for _, name := range []string{step.Node, step.Peer} {
+			id, err := strconv.Atoi(name)
+			if err != nil {
+				continue
+			}
+			if id > nodes {
+				return fmt.Sprintf("event %q refers to node %d, but nodes=%d", step, id, nodes)
+			}
+			if i := slices.IndexFunc(kills, func(kill Step) bool { return kill.Node == name }); i >= 0 {
+				return fmt.Sprintf("event %q requires node %d, which is down after %q; "+
+					"restart it first, or name another node", step, id, kills[i])
+			}
+		}
+		if running := nodes + joined - len(kills); len(kills) > 0 && running < step.minRunningNodes() {
+			return fmt.Sprintf("event %q requires more running nodes than the %d of nodes=%d that are left after %q; "+
+				"restart one first, or raise nodes", step, running, nodes, kills[len(kills)-1])
+		}
+		switch step.Action {
+		case ActionKill:
+			kills = append(kills, step)
+		case ActionRestart:
+			kills = kills[:len(kills)-1]
+		case ActionJoin:
+			joined++
+		}
+	}
+	return ""
+}
+
+// minRunningNodes returns the number of nodes that take part in the step, and must already be running.
+func (s Step) minRunningNodes() int {
+	switch {
+	case s.Action == ActionRestart:
+		return 0
+	case s.Peer != "", s.Action == ActionTransferLeadership:
+		return 2
+	}
+	return 1
 }
 
 // BlockedByPauseReason names a step that changes a link or a disk of raftkv during a pause, or

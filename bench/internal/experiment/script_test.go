@@ -81,6 +81,42 @@ func TestInfeasiblePlans(t *testing.T) {
 	}
 }
 
+func TestEventsNeedTheirNodes(t *testing.T) {
+	const isDown = `requires node 2, which is down after "kill 2 at 1s"; restart it first, or name another node`
+	const tooFew = "requires more running nodes than the "
+	for script, want := range map[string]string{
+		"partition 1 from 2 at 2s for 1s":   isDown,
+		"partition 2 from 1 at 2s for 1s":   isDown,
+		"partition 2 at 2s for 1s":          isDown,
+		"slow 2 by 1ms at 2s for 1s":        isDown,
+		"stall-disk 2 at 2s for 1s":         isDown,
+		"pause 2 at 2s for 1s":              isDown,
+		"kill 2 at 1s":                      isDown,
+		"kill 02 at 2s":                     isDown,
+		"kill +2 at 2s":                     isDown,
+		"partition 3 from 03 at 2s for 1s":  "partitions a node from itself",
+		"kill 2 at 2s;restart killed at 2s": isDown,
+
+		"kill leader at 2s;restart killed at 3s;kill 2 at 4s":      isDown,
+		"kill 3 at 2s;transfer-leadership at 3s":                   tooFew + `1 of nodes=3 that are left after "kill 3 at 2s"`,
+		"kill leader at 2s;partition 1 from 3 at 3s for 1s":        tooFew + "1",
+		"kill 1 at 2s;kill follower at 2s;kill follower at 3s":     tooFew + "0",
+		"kill 1 at 2s;kill 3 at 2s;join at 3s":                     tooFew + "0",
+		"kill 1 at 2s;kill 3 at 2s;restart killed at 3s":           "",
+		"restart killed at 2s;partition 1 from 2 at 2s for 1s":     "",
+		"partition 2 at 0s for 3s":                                 "",
+		"join at 0s;kill 3 at 2s;kill 1 at 2s;kill follower at 3s": "",
+	} {
+		_, err := expandLines("fixed: {topology: multi-process, storage: wal, events: kill 2 at 1s;" + script + "}; " +
+			"measure: {duration: 5s}")
+		if want == "" {
+			assert.NoError(t, err, script)
+		} else {
+			assert.ErrorContains(t, err, want, script)
+		}
+	}
+}
+
 // A script is checked against the window after --duration has been applied.
 func TestPlanMustFitOverriddenWindow(t *testing.T) {
 	e := parse(t, "name: x\nfixed: {events: kill leader at 1s}\n")
