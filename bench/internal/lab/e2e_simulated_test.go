@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"syscall"
 	"testing"
@@ -64,6 +65,26 @@ measure: {warmup: 100ms, duration: 1s, repetitions: 1}`, func(o *options) {
 		require.NoError(t, err)
 		assert.NotContains(t, string(hlog), "2000-01-01")
 	}
+}
+
+// The downtime is what is left of the followers' promises. Each lasts 1 s, and is renewed after 432 ms.
+func TestRepetitionsKillTheLeaderInDifferentPhasesOfItsLease(t *testing.T) {
+	run := execute(t, `
+name: x
+fixed: {topology: simulated, cores: 0, op: mixed, rate: 100, arrivals: even, keys: 4, link-delay: 1ms,
+  tick: 20ms, election-ticks: 50, read: lease, events: kill leader at 1s}
+measure: {warmup: 300ms, duration: 2500ms, repetitions: 4}`, nil)
+	var downtimes []float64
+	for _, trial := range run.Trials {
+		require.Equal(t, results.OutcomeOK, trial.Outcome, trial.Problem)
+		assert.InDelta(t, 1, trial.Events[0].OffsetS, 0.01)
+		downtimes = append(downtimes, time.Duration(trial.DowntimeNs).Seconds())
+	}
+	slices.Sort(downtimes)
+	require.Len(t, downtimes, 4)
+	assert.Less(t, downtimes[3], 1.1)
+	assert.Greater(t, downtimes[3]-downtimes[0], 0.2)
+	assert.InDelta(t, 0.8, (downtimes[1]+downtimes[2])/2, 0.15, "the median of %v", downtimes)
 }
 
 // The figures depend on the machine, so this only checks that they exist and that the clock never stops.

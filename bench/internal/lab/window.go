@@ -64,6 +64,8 @@ func (l *Lab) measureUntilInterrupt(ctx context.Context, t *trial) ([]results.Tr
 // them, and evaluates the result.
 func (t *trial) measureWindow(ctx context.Context) (err error) {
 	task := t.newTask(generator.Measure, t.loadConfig())
+	extraWarmup := t.shiftPhase(ctx, task.Load.Warmup)
+	task.Load.Warmup += extraWarmup
 	task.Load.Interrupt = t.interrupt
 	task.Load.Requests = t.bed.Capture.Requests()
 	early := earlyEnd{served: make(chan struct{}), reached: make(chan struct{})}
@@ -138,7 +140,7 @@ func (t *trial) measureWindow(ctx context.Context) (err error) {
 	}
 
 	m.load = result.Load
-	t.recordLengths(lengths{Warmup: m.load.Config.Warmup, Window: m.load.Config.Duration})
+	t.recordLengths(lengths{Warmup: m.load.Config.Warmup - extraWarmup, Window: m.load.Config.Duration})
 	t.loadTime += m.load.Config.Warmup + m.load.Window()
 	t.evaluate(&m)
 	t.recordUtilization(m.after.At.Sub(m.before.At), &m.busy)
