@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -324,26 +325,43 @@ func TestRestartedFollowerGetsANewSnapshot(t *testing.T) {
 }
 
 func TestTransferToATrailingFollower(t *testing.T) {
-	const valuesPerSecond = 8
+	const (
+		large           = 16 << 10
+		valuesPerSecond = 8 // large ones
+		tooFar          = "node 2 is too far behind to catch up within the limit of "
+	)
+	lag := func(seconds int) []int { return slices.Repeat([]int{large}, seconds*valuesPerSecond) }
+	tiny := func(count int) []int { return slices.Repeat([]int{1}, count) }
 	for name, tt := range map[string]struct {
-		lagSeconds    int
+		sizes         []int // of the values that the follower lacks
+		settings      string
+		delay         time.Duration
 		isAutomatic   bool
 		isPartitioned bool
 		wantSeconds   float64
 		wantErr       string
 	}{
-		"catches up":     {lagSeconds: 3, wantSeconds: 3},
-		"too far behind": {lagSeconds: 8, wantSeconds: 5, wantErr: "still catching up after the limit of 5s"},
-		"partitioned":    {lagSeconds: 3, isPartitioned: true, wantSeconds: 1, wantErr: "nor acknowledged an entry"},
-		"automatic":      {lagSeconds: 3, isAutomatic: true, wantSeconds: 1, wantErr: "the limit of 1s"},
+		"catches up":      {sizes: lag(3), wantSeconds: 3},
+		"barely":          {sizes: lag(5)[2:], wantSeconds: 4.8},
+		"too far behind":  {sizes: lag(8), wantSeconds: 1, wantErr: tooFar + "5s"},
+		"large then tiny": {sizes: append(lag(3), tiny(200)...), wantSeconds: 3.1},
+		// Only the second attempt shows that the pace in entries was due to their size.
+		"tiny then large": {sizes: append(tiny(200), lag(8)...), wantSeconds: 2, wantErr: tooFar + "5s"},
+		"limited by round trips": {
+			sizes: append(slices.Repeat([]int{600}, 20), large, large, large), settings: "append-size 1KiB inflight-messages 1",
+			delay: 100 * time.Millisecond, wantSeconds: 3,
+		},
+		"partitioned": {sizes: lag(3), isPartitioned: true, wantSeconds: 1, wantErr: "nor acknowledged an entry"},
+		"automatic":   {sizes: lag(3), isAutomatic: true, wantSeconds: 1, wantErr: tooFar + "1s"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c := startCatchUpCluster(t, 3, 16<<10, "log-retention 4MiB")
+				c := startCatchUpCluster(t, 3, large, "log-retention 4MiB "+tt.settings)
 				leader := c.members[0]
-				link := transport.Faults{Bandwidth: valuesPerSecond * int64(len(c.value)), Partition: tt.isPartitioned}
+				link := transport.Faults{Bandwidth: valuesPerSecond * large, Delay: tt.delay, Partition: tt.isPartitioned}
 				require.NoError(t, leader.SetFaults([]uint64{2}, link))
-				for i := range tt.lagSeconds * valuesPerSecond {
+				for i, size := range tt.sizes {
+					c.value = c.value[:size]
 					c.put(i)
 				}
 
@@ -365,6 +383,52 @@ func TestTransferToATrailingFollower(t *testing.T) {
 			})
 		})
 	}
+}
+
+// As under packet loss, the link is much slower during the first attempt than before and after it.
+func TestTransferOutlastsASlowSecond(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCatchUpCluster(t, 3, 4<<10, "log-retention 4MiB inflight-bytes 8KiB append-size 4KiB")
+		leader := c.members[0]
+		c.connect(2, catchUpLink)
+		for i := range 4 * catchUpLink / len(c.value) {
+			c.put(i)
+		}
+		time.Sleep(2 * time.Second)
+		c.connect(2, catchUpLink/8)
+		time.AfterFunc(1100*time.Millisecond, func() { c.connect(2, catchUpLink) })
+		_, err := leader.replica.TransferLeadership(t.Context(), 2)
+		assert.NoError(t, err)
+	})
+}
+
+// The follower needs 10 s for the whole snapshot, so the transfer can only succeed at its very end.
+func TestTransferToAFollowerThatReceivesASnapshot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCatchUpCluster(t, 3, 16<<10, "")
+		leader := c.members[0]
+		require.NoError(t, leader.SetFaults([]uint64{2}, transport.Faults{Partition: true}))
+		time.Sleep(3 * time.Second)
+		for i := range c.keys {
+			c.put(i)
+		}
+		c.connect(2, catchUpLink)
+		for c.peer(c.members[1]).GetCounters()["snapshot_sent_bytes"] == 0 {
+			time.Sleep(100 * time.Millisecond)
+		}
+
+		failures := 0
+		for ; ; failures++ {
+			start := time.Now()
+			_, err := leader.replica.TransferLeadership(t.Context(), 2)
+			require.Less(t, time.Since(start), 1200*time.Millisecond)
+			if err == nil {
+				break
+			}
+			require.ErrorContains(t, err, "node 2 is still waiting for a snapshot")
+		}
+		assert.InDelta(t, catchUpData/catchUpLink, failures, 1)
+	})
 }
 
 // The number of entries that the log keeps has a limit of its own, which log-retention has to raise.

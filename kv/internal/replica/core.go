@@ -257,6 +257,7 @@ func (c *core) Tick() {
 	c.forgetCaughtUp()
 	if c.ticks%uint64(c.cfg.ElectionTicks) == 0 {
 		c.startCatchUpRound()
+		c.flow.ageAcks()
 	}
 	c.maybeCompact() // a follower that catches up frees entries even if nothing is applied
 }

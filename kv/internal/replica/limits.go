@@ -45,6 +45,9 @@ type followerFlow struct {
 	bytes    uint64       // of the appends in inFlight
 	last     sentAppend   // the latest append, even if it has been acknowledged
 
+	// ackedBytes holds what the follower has acknowledged in each of the last election timeouts, newest first.
+	ackedBytes [maxTransferAttempts]uint64
+
 	// These fields describe the moment after the latest append.
 	hadBacklog bool      // the log had further entries
 	wasFull    fullLimit // what kept them from being sent
@@ -77,8 +80,17 @@ func (fm *flowMonitor) recordResponse(m *raftpb.Message) {
 	n := 0
 	for ; n < len(f.inFlight) && f.inFlight[n].lastIndex <= m.GetIndex(); n++ {
 		f.bytes -= f.inFlight[n].bytes
+		f.ackedBytes[0] += f.inFlight[n].bytes
 	}
 	f.inFlight = slices.Delete(f.inFlight, 0, n)
+}
+
+// ageAcks is called once per election timeout.
+func (fm *flowMonitor) ageAcks() {
+	for _, f := range fm.followers {
+		copy(f.ackedBytes[1:], f.ackedBytes[:])
+		f.ackedBytes[0] = 0
+	}
 }
 
 // countFlowLimits counts the limits that have held entries back in a Ready of the leader.

@@ -390,8 +390,8 @@ func (r *Replica) ChangeMembership(ctx context.Context, next ChangeFunc) (*kvv1.
 // leader. It fails with ErrNotLeader on a follower, and with ErrRejected if the transfer is not
 // allowed or does not succeed. If ctx is done first, the voter may still take over.
 //
-// Writes wait during the transfer. It goes on while the voter is catching up, for at most five
-// election timeouts.
+// Writes wait during the transfer. It lasts at most five election timeouts, and after each of them it
+// goes on only if the voter's pace suffices to catch up within the rest.
 func (r *Replica) TransferLeadership(ctx context.Context, to uint64) (term uint64, err error) {
 	return r.transferLeadership(ctx, to, maxTransferAttempts)
 }

@@ -1,11 +1,13 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
 
 	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/tracker"
 )
 
 // maxTransferAttempts is the number of election timeouts for which a requested leadership transfer
@@ -19,7 +21,26 @@ type pendingTransfer struct {
 	done        func(error)
 	attempts    int
 	maxAttempts int
-	match       uint64 // the end of the target's log when the last attempt started
+	match       uint64  // the end of the target's log when the last attempt started
+	backlog     backlog // what the target lacked then
+}
+
+// backlog is the size of a part of the log.
+type backlog struct{ entries, bytes uint64 }
+
+// backlogAfter returns the size of the log after an index. Entries that have been compacted count,
+// but their bytes do not.
+func (c *core) backlogAfter(index uint64) backlog {
+	first, _ := c.log.FirstIndex()
+	last, _ := c.log.LastIndex()
+	b := backlog{entries: last - min(index, last)}
+	if from := max(first, index+1); from <= last {
+		entries, _ := c.log.Entries(from, last+1, noLimit) // cannot fail for a range within the log
+		for _, e := range entries {
+			b.bytes += uint64(len(e.GetData()))
+		}
+	}
+	return b
 }
 
 // TransferLeadership starts a leadership transfer to a voter, and calls done when that node is the
@@ -46,6 +67,7 @@ func (c *core) TransferLeadership(to uint64, maxAttempts int, done func(error)) 
 func (c *core) attemptTransfer(t *pendingTransfer) {
 	t.attempts++
 	t.match = c.rn.Status().Progress[t.to].Match
+	t.backlog = c.backlogAfter(t.match)
 	c.rn.TransferLeader(t.to)
 }
 
@@ -75,21 +97,44 @@ func (c *core) maybeFinishTransfer() {
 	}
 }
 
-// retryTransfer makes another attempt if the target advanced during the last one. The log does not
-// grow during a transfer, so such a node is about to catch up. Otherwise the transfer fails.
+// retryTransfer makes another attempt if the target is catching up fast enough. Otherwise the transfer
+// fails, so that writes do not wait in vain.
 func (c *core) retryTransfer(t *pendingTransfer) {
-	hasAdvanced := c.rn.Status().Progress[t.to].Match > t.match
+	progress := c.rn.Status().Progress[t.to]
 	timeout := c.cfg.electionTimeout()
 	switch {
-	case !hasAdvanced:
+	case progress.State == tracker.StateSnapshot:
+		c.CancelTransfer(t, rejectf("node %d is still waiting for a snapshot: "+
+			"retry when it has caught up, or choose another node", t.to))
+	case progress.Match <= t.match:
 		c.CancelTransfer(t, rejectf("node %d neither took over nor acknowledged an entry for an election timeout (%v)",
 			t.to, timeout))
-	case t.attempts == t.maxAttempts:
-		c.CancelTransfer(t, rejectf("node %d was still catching up after the limit of %v: "+
-			"reduce the load, or choose another node", t.to, time.Duration(t.attempts)*timeout))
+	case t.attempts == t.maxAttempts || !c.mayCatchUp(t, progress.Match):
+		c.CancelTransfer(t, rejectf("node %d is too far behind to catch up within the limit of %v: "+
+			"reduce the load, or choose another node", t.to, time.Duration(t.maxAttempts)*timeout))
 	default:
 		c.attemptTransfer(t)
 	}
+}
+
+// mayCatchUp reports whether the target's pace would bring it from match to the end of the log, which does
+// not grow during a transfer, within the remaining attempts. The estimate favors the target:
+//
+//   - A sufficient pace in either entries or bytes will do, because the sizes of entries differ, and the
+//     leader does not know which of the two limits the target.
+//   - The pace is that of the last attempt or, in bytes, the best of the last few election timeouts, because
+//     packet loss makes it vary severalfold from one to the next.
+//   - The oldest append in flight counts as received, because it may be about to be acknowledged.
+func (c *core) mayCatchUp(t *pendingTransfer, match uint64) bool {
+	flow := cmp.Or(c.flow.followers[t.to], &followerFlow{})
+	if len(flow.inFlight) > 0 {
+		match = max(match, flow.inFlight[0].lastIndex)
+	}
+	left := c.backlogAfter(match)
+	entryPace := t.backlog.entries - min(t.backlog.entries, left.entries)
+	bytePace := max(t.backlog.bytes-min(t.backlog.bytes, left.bytes), slices.Max(flow.ackedBytes[:]))
+	attempts := uint64(t.maxAttempts - t.attempts)
+	return left.entries <= attempts*entryPace || left.bytes <= attempts*bytePace
 }
 
 // transferIfRemoved transfers leadership if this leader is no longer a voter.
