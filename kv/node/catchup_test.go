@@ -431,6 +431,36 @@ func TestTransferToAFollowerThatReceivesASnapshot(t *testing.T) {
 	})
 }
 
+// A leader that leaves does not wait for a follower that cannot catch up.
+func TestLeavingLeaderPassesOverATrailingFollower(t *testing.T) {
+	for name, leave := range map[string]func(*catchUpCluster) error{
+		"shutdown": func(c *catchUpCluster) error { return c.members[0].Stop(c.t.Context()) },
+		"removal": func(c *catchUpCluster) error {
+			_, err := c.client.RemoveNode(c.t.Context(), 1)
+			return err
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := startCatchUpCluster(t, 5, 16<<10, "log-retention 4MiB")
+				require.NoError(t, c.members[0].SetFaults([]uint64{2}, transport.Faults{Bandwidth: catchUpLink}))
+				for i := range c.keys {
+					c.put(i)
+				}
+
+				start := time.Now()
+				left := make(chan error, 1)
+				go func() { left <- leave(c) }()
+				for leader := uint64(1); leader <= 1; leader = c.members[2].replica.Leader() {
+					time.Sleep(10 * time.Millisecond)
+				}
+				assert.Less(t, time.Since(start), 500*time.Millisecond, "time until another node leads")
+				assert.NoError(t, <-left)
+			})
+		})
+	}
+}
+
 // The number of entries that the log keeps has a limit of its own, which log-retention has to raise.
 func TestLogRetentionKeepsManySmallEntries(t *testing.T) {
 	testutil.SkipIfShort(t)

@@ -3,6 +3,8 @@ package node
 import (
 	"fmt"
 	"io"
+	"slices"
+	"sync"
 
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -81,6 +83,37 @@ func (h peerHandler) SetMaxEntrySize(bytes uint64) { h.replica.SetMaxEntryBytes(
 // depends on data that the node has lost, so the node must stop.
 func (h peerHandler) ReportRejected(err error) { h.fail(withoutStatus(err)) }
 
+// peerSet decides which nodes are the transport's peers: the other members, and a leader that has been
+// removed. Such a leader still needs responses, because it transfers leadership only once a quorum has
+// acknowledged the change (pitfall 23). It is safe for concurrent use.
+type peerSet struct {
+	mu            sync.Mutex
+	members       []transport.Peer
+	leader        uint64
+	removedLeader []transport.Peer // at most one
+}
+
+func (s *peerSet) setMembers(t *transport.Transport, members []transport.Peer) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	isLeader := func(p transport.Peer) bool { return p.ID == s.leader }
+	if i := slices.IndexFunc(s.members, isLeader); i >= 0 && !slices.ContainsFunc(members, isLeader) {
+		s.removedLeader = []transport.Peer{s.members[i]}
+	}
+	s.members = members
+	t.SetPeers(slices.Concat(members, s.removedLeader))
+}
+
+func (s *peerSet) setLeader(t *transport.Transport, leader uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.removedLeader != nil && leader != s.leader {
+		s.removedLeader = nil
+		t.SetPeers(s.members)
+	}
+	s.leader = leader
+}
+
 // onMembershipChange is called by the replica for each new membership. It updates the transport's
 // peers, and records the cluster ID in the data directory if that hasn't happened yet.
 func (n *Node) onMembershipChange(membership *kvv1.Membership) {
@@ -96,7 +129,7 @@ func (n *Node) onMembershipChange(membership *kvv1.Membership) {
 			})
 		}
 	}
-	n.transport.SetPeers(peers)
+	n.peers.setMembers(n.transport, peers)
 
 	if n.disk == nil || n.disk.ClusterID() != 0 || clusterID == 0 {
 		return
