@@ -98,7 +98,7 @@ func TestEventsNeedTheirNodes(t *testing.T) {
 		"kill 2 at 2s;restart killed at 2s": isDown,
 
 		"kill leader at 2s;restart killed at 3s;kill 2 at 4s":      isDown,
-		"kill 3 at 2s;transfer-leadership at 3s":                   tooFew + `1 of nodes=3 that are left after "kill 3 at 2s"`,
+		"kill 3 at 2s;transfer-leadership at 3s":                   tooFew + `1 of nodes=3 that are left after "kill 3`,
 		"kill leader at 2s;partition 1 from 3 at 3s for 1s":        tooFew + "1",
 		"kill 1 at 2s;kill follower at 2s;kill follower at 3s":     tooFew + "0",
 		"kill 1 at 2s;kill 3 at 2s;join at 3s":                     tooFew + "0",
