@@ -32,6 +32,7 @@ func (s *Store) Apply(index, term uint64, data []byte, results []Result) ([]Resu
 			s.enterTerm(term)
 			s.appliedIndex = index
 			s.appliedTerm = term
+			s.size.Store(s.maxSnapshotSizeLocked())
 		}
 		return results, nil
 	}
@@ -74,7 +75,7 @@ func (s *Store) Apply(index, term uint64, data []byte, results []Result) ([]Resu
 	}
 
 	s.compactGroups()
-	s.size.Store(s.usage.bytes)
+	s.size.Store(s.maxSnapshotSizeLocked())
 	s.appliedIndex = index
 	s.appliedTerm = term
 	return results, nil
@@ -186,10 +187,14 @@ func (s *Store) put(c *Command, revision uint64, r *Result, before *record, undo
 	after := before
 	isMutable := before != nil && before.modRevision > s.viewRevision && !undoable
 	if isMutable && before.tryOverwrite(c.Value) {
+		s.usage.bytes -= after.snapshotSize()
 		after.version++
+		after.modRevision = revision
+		s.usage.bytes += after.snapshotSize()
 	} else {
 		after = s.allocator.newRecord(c.Key, c.Value, s.decoder.entrySize)
 		after.createRevision = revision
+		after.modRevision = revision
 		after.version = 1
 		if before != nil {
 			after.createRevision = before.createRevision
@@ -197,7 +202,6 @@ func (s *Store) put(c *Command, revision uint64, r *Result, before *record, undo
 		}
 		s.set(after)
 	}
-	after.modRevision = revision
 
 	r.CreateRevision = after.createRevision
 	r.ModRevision = after.modRevision

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"math"
 	"slices"
+
+	"google.golang.org/protobuf/encoding/protowire"
 )
 
 // A record holds a key, its value and its revisions.
@@ -77,11 +79,15 @@ func (r *record) value() []byte {
 	return r.inline[len(r.inline):cap(r.inline)]
 }
 
-// snapshotSize returns the approximate number of bytes that the record takes up in a snapshot.
-func (r *record) snapshotSize() int64 {
-	const tagsAndRevisions = 16
-	return int64(len(r.inline) + len(r.value()) + tagsAndRevisions)
+// encodedSize returns the size in bytes of the record as a KeyValue message.
+func (r *record) encodedSize() int {
+	return sizeBytesField(r.inline) + sizeBytesField(r.value()) +
+		sizeVarintField(r.version) + sizeVarintField(r.createRevision) + sizeVarintField(r.modRevision)
 }
+
+// snapshotSize returns the number of bytes that the record takes up in a snapshot. It depends on the
+// revisions too.
+func (r *record) snapshotSize() int64 { return int64(1 + protowire.SizeBytes(r.encodedSize())) }
 
 // stableValue returns a value that the caller may retain. It makes a copy only if a later put could
 // overwrite the original.

@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"encoding/binary"
 	"fmt"
 	"hash/crc32"
 	"io"
@@ -32,6 +33,27 @@ const (
 	// lengths, revisions and the membership in the header.
 	maxSnapshotRecordSize = MaxItemSize + snapshotBatchSize
 )
+
+// Upper bounds, in bytes, on what a snapshot holds besides items, cached results, chunks and the membership.
+const (
+	// maxNumberSize is the size of the largest varint with its tag.
+	maxNumberSize = 1 + binary.MaxVarintLen64
+	// maxRecordOverhead is enough for the length, the tag and all numbers of any one record. The header
+	// has the most.
+	maxRecordOverhead = 10 * maxNumberSize
+)
+
+// maxSnapshotSizeLocked returns an upper bound on the size in bytes of a snapshot of the store.
+func (s *Store) maxSnapshotSizeLocked() int64 {
+	size := s.usage.bytes + int64(s.membershipSize+s.sessions.resultBytes)
+	for i := range s.unfinished {
+		size += int64(len(s.unfinished[i].Data))
+	}
+	// Of two consecutive records of items or of one command, at least one is half full.
+	const headerTrailerAndLastItems = 3
+	records := 2*size/snapshotBatchSize + int64(headerTrailerAndLastItems+s.sessions.size()+len(s.unfinished))
+	return size + records*maxRecordOverhead
+}
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
@@ -183,8 +205,7 @@ func (s *snapshotWriter) writeItem(r *record) error {
 	if size := len(r.inline) + len(value); size > MaxItemSize {
 		return tooLargeError("item", uint64(size), MaxItemSize)
 	}
-	size := sizeBytesField(r.inline) + sizeBytesField(value) +
-		sizeVarintField(r.version) + sizeVarintField(r.createRevision) + sizeVarintField(r.modRevision)
+	size := r.encodedSize()
 	if len(s.batch)+1+protowire.SizeBytes(size) > snapshotBatchSize {
 		if err := s.flushBatch(nil, nil); err != nil {
 			return err

@@ -4,6 +4,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"google.golang.org/protobuf/proto"
+
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
@@ -47,22 +49,23 @@ const initialRevision = 1
 // and never observe a partially applied entry.
 type Store struct {
 	hasher hasher       // immutable
-	size   atomic.Int64 // usage.bytes as of the last complete entry
+	size   atomic.Int64 // maxSnapshotSizeLocked as of the last complete entry
 
-	mu           sync.RWMutex
-	tree         *tree      // records by key
-	index        hashIndex  // the same records by hash
-	usage        groupUsage // live bytes in each group
-	viewRevision uint64     // revision of the latest view; no view refers to a newer record
-	revision     uint64
-	appliedIndex uint64
-	appliedTerm  uint64
-	membership   *kvv1.Membership // replaced as a whole, never modified
-	sessions     sessionTable
-	unfinished   unfinishedCommands
-	view         *View // cached view of the current state, or nil
-	allocator    allocator
-	unloaded     bool
+	mu             sync.RWMutex
+	tree           *tree      // records by key
+	index          hashIndex  // the same records by hash
+	usage          groupUsage // live bytes in each group
+	viewRevision   uint64     // revision of the latest view; no view refers to a newer record
+	revision       uint64
+	appliedIndex   uint64
+	appliedTerm    uint64
+	membership     *kvv1.Membership // replaced as a whole, never modified
+	membershipSize int              // of its encoding, in bytes
+	sessions       sessionTable
+	unfinished     unfinishedCommands
+	view           *View // cached view of the current state, or nil
+	allocator      allocator
+	unloaded       bool
 
 	// The fields below are used by the goroutine that applies entries.
 	decoder      entryDecoder
@@ -81,6 +84,7 @@ func newStore(h hasher) *Store {
 		membership: &kvv1.Membership{},
 	}
 	s.index, s.usage = buildIndex(h, s.tree)
+	s.size.Store(s.maxSnapshotSizeLocked())
 	return s
 }
 
@@ -94,6 +98,8 @@ func (s *Store) SetMembership(index, term uint64, m *kvv1.Membership) {
 	s.appliedIndex = index
 	s.appliedTerm = term
 	s.membership = m
+	s.membershipSize = proto.Size(m)
+	s.size.Store(s.maxSnapshotSizeLocked())
 }
 
 // Membership returns the current cluster membership. The result is never nil and must not be
@@ -121,8 +127,9 @@ func (s *Store) stateLocked() State {
 	}
 }
 
-// Size returns the approximate size in bytes of the items in a snapshot of the store. It never waits
-// for an entry that is being applied.
+// Size returns an upper bound on the size in bytes of a snapshot of the store. It is too high by at most
+// 0.4%, and by about 100 bytes for each session, cached result and unfinished command, and a few hundred
+// for the snapshot as a whole. Size never waits for an entry that is being applied.
 func (s *Store) Size() int64 { return s.size.Load() }
 
 // IsBusy reports whether [Store.Apply] would have to wait for another goroutine right now. It does
@@ -210,12 +217,13 @@ func (s *Store) Restore(v *View) {
 	s.appliedIndex = v.state.Index
 	s.appliedTerm = v.state.Term
 	s.membership = v.membership
+	s.membershipSize = proto.Size(v.membership)
 	s.sessions = sessions
 	s.unfinished = v.unfinished.clone()
 	s.view = nil
 	s.allocator = fresh
 	s.unloaded = v.state.Unloaded
-	s.size.Store(usage.bytes)
+	s.size.Store(s.maxSnapshotSizeLocked())
 }
 
 // Unload drops all items and sessions, so that their memory is free for the snapshot that is about
