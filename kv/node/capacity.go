@@ -70,10 +70,9 @@ func checkDisk(dir string, space storage.Space, stalled bool, inFlightBytes int6
 	if space.Free-inFlightBytes < space.Reserve() {
 		// Rounding up keeps the total above the free space.
 		toMiB := func(bytes int64) int64 { return (bytes + 1<<20 - 1) >> 20 }
-		snapshot, deletes, writes := toMiB(space.NextSnapshot), toMiB(space.Margin), toMiB(inFlightBytes)
+		snapshot, deletes, writes := toMiB(space.NextSnapshot), toMiB(space.Margin), toMiB(inFlightBytes+space.Unapplied)
 		return fmt.Errorf("the disk is %w: %s has %d MiB free, but %d MiB is reserved (%d MiB for the next snapshot, "+
-			"which can be as large as the last one plus all writes since, %d MiB for deletes, "+
-			"and %d MiB for writes in flight): delete keys or add disk space",
+			"%d MiB for deletes, and %d MiB for writes that have not been applied yet): delete keys or add disk space",
 			replica.ErrFull, dir, space.Free>>20, snapshot+deletes+writes, snapshot, deletes, writes)
 	}
 	if stalled {

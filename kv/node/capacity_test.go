@@ -61,12 +61,11 @@ func TestFullDiskCanBeEmptied(t *testing.T) {
 }
 
 func TestDiskFullErrorExplainsTheReserve(t *testing.T) {
-	space := storage.Space{Free: 450 << 20, NextSnapshot: 400 << 20, Margin: 48 << 20}
+	space := storage.Space{Free: 450 << 20, NextSnapshot: 390 << 20, Unapplied: 10 << 20, Margin: 48 << 20}
 	assert.NoError(t, checkDisk("/data", space, false, 2<<20))
 	assert.EqualError(t, checkDisk("/data", space, false, 2<<20+1),
-		"the disk is full: /data has 450 MiB free, but 451 MiB is reserved (400 MiB for the next snapshot, "+
-			"which can be as large as the last one plus all writes since, 48 MiB for deletes, "+
-			"and 3 MiB for writes in flight): delete keys or add disk space")
+		"the disk is full: /data has 450 MiB free, but 451 MiB is reserved (390 MiB for the next snapshot, "+
+			"48 MiB for deletes, and 13 MiB for writes that have not been applied yet): delete keys or add disk space")
 	assert.ErrorContains(t, checkDisk("/data", space, true, 0), "450 MiB free, but a write to the WAL is waiting")
 }
 

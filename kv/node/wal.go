@@ -48,6 +48,7 @@ func (n *Node) recoverState(opts *Options) (*storage.Memory, error) {
 
 		Latency:           shaper.NewLogNormal(n.cfg.DiskDelay, n.cfg.DiskDelayP99, seed, n.cfg.ID),
 		Bandwidth:         int64(n.cfg.DiskBandwidth),
+		StateSize:         n.stateSize,
 		WrapWait:          opts.WrapDiskWait,
 		SegmentSize:       opts.segmentSize,
 		SnapshotThreshold: int64(n.cfg.SnapshotThresholdSize),
@@ -66,6 +67,14 @@ func (n *Node) recoverState(opts *Options) (*storage.Memory, error) {
 			"data_dir", n.cfg.DataDir, "cluster", fmt.Sprintf("%016x", n.disk.ClusterID()))
 	}
 	return raftLog, nil
+}
+
+// stateSize implements storage.Options.StateSize.
+func (n *Node) stateSize() (applied, unapplied int64) {
+	if n.replica != nil { // it is created after the data directory has been opened
+		unapplied = n.replica.UnappliedBytes() // first, so that an entry that is being applied is not missed
+	}
+	return n.store.Size(), unapplied
 }
 
 // decodeSnapshot decodes the content of a snapshot file.

@@ -128,6 +128,9 @@ func (r *Replica) applyEntries(task *applyTask, results []kv.Result) ([]kv.Resul
 		}
 		clear(results) // so that the buffer does not keep values alive
 	}
+	if r.cfg.WAL != nil {
+		r.unapplied.advance(r.applied.Load())
+	}
 	return results, nil
 }
 

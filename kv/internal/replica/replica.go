@@ -39,6 +39,7 @@ type Replica struct {
 	applyQueue *workQueue[[]*applyTask] // consumed by the apply goroutine
 	walQueue   *workQueue[walWork]      // consumed by the WAL goroutine
 	saved      savedSnapshots
+	unapplied  unappliedLog
 	incoming   atomic.Pointer[SnapshotSink] // the received snapshot that is being installed, or nil
 
 	// Copies of the core's state, published for goroutines that do not hold coreLock.
@@ -97,7 +98,14 @@ func New(cfg Config, log Log, store *kv.Store) (*Replica, error) {
 	r.applied.Store(store.State().Index)
 	r.saved.index.Store(store.State().Index)
 	r.saved.size.Store(store.Size())
-	r.saved.walBytes.Store(int64(log.Bytes())) // or a node that restarts often would never save a snapshot
+	if cfg.WAL != nil {
+		recovered, err := r.unapplied.addRecovered(log, store.State().Index)
+		if err != nil {
+			return nil, fmt.Errorf("reading the recovered log: %w", err)
+		}
+		r.saved.walBytes.Store(recovered) // or a node that restarts often would never save a snapshot
+		r.saved.recoveredCommit = c.rn.BasicStatus().GetCommit()
+	}
 	r.maxEntrySize.Store(noLimit)
 	r.publish()
 	r.membership.Store(store.Membership())

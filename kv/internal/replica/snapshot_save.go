@@ -31,6 +31,7 @@ type savedSnapshots struct {
 
 	walBytes        atomic.Int64 // bytes recovered from the WAL or written to it since the start
 	coveredWALBytes atomic.Int64 // the part of walBytes that the latest snapshot covers
+	recoveredCommit uint64       // the commit index at the start
 
 	attempts metric.SpanLog // to write a local snapshot
 }
@@ -62,8 +63,13 @@ func (r *Replica) isSnapshotDue() bool {
 // SaveSnapshot starts to save a snapshot in the background, after which the WAL is truncated. It
 // returns false if one is already being saved, or if nothing has been applied since the last one.
 // The replica must have a WAL.
+//
+// It also returns false while the WAL is being replayed. A snapshot would then release little of the WAL,
+// but postpone the next one as if it had released all.
 func (r *Replica) SaveSnapshot() bool {
-	if r.applied.Load() <= r.saved.index.Load() || !r.saved.inProgress.CompareAndSwap(false, true) {
+	applied := r.applied.Load()
+	if applied <= r.saved.index.Load() || applied < r.saved.recoveredCommit ||
+		!r.saved.inProgress.CompareAndSwap(false, true) {
 		return false
 	}
 	r.enqueueApplyTasks(&applyTask{saveSnapshot: true})

@@ -95,6 +95,10 @@ func (r *Replica) runWAL() {
 
 // writeWAL makes a batch of appends durable and reports them to the core.
 func (r *Replica) writeWAL(appends []*raftpb.Message, timings []appendTiming) error {
+	var written int64
+	for _, m := range appends {
+		written += r.unapplied.add(m.GetEntries())
+	}
 	if err := r.cfg.WAL.Write(appends); err != nil {
 		return fmt.Errorf("writing to the WAL: %w", err)
 	}
@@ -108,12 +112,6 @@ func (r *Replica) writeWAL(appends []*raftpb.Message, timings []appendTiming) er
 		}
 	})
 
-	var written int64
-	for _, m := range appends {
-		for _, e := range m.GetEntries() {
-			written += int64(len(e.GetData())) + maxEntryOverhead
-		}
-	}
 	r.saved.walBytes.Add(written)
 	r.maybeSaveSnapshot()
 	return nil

@@ -45,7 +45,7 @@ type Disk struct {
 	waitCtx     context.Context // canceled when calls must no longer wait for free space or for faults
 	cancelWaits context.CancelFunc
 
-	space      atomic.Pointer[Space] // never nil after Open
+	space      atomic.Pointer[Space] // the last measurement, without StateSize; never nil after Open
 	lowSpace   atomic.Bool           // see CheckSpace
 	stalled    atomic.Bool           // see Stalled
 	hasBallast atomic.Bool           // see ballastSize
@@ -63,7 +63,6 @@ type Disk struct {
 	err                  error        // the fatal error, or ErrClosed
 	snapshot             snapshotInfo // the latest snapshot; its index is 0 if there is none
 	partialSnapshotBytes int64        // total size of the snapshots that are being written
-	walBytesAtSnapshot   int64        // lower bound on the wal.bytesWritten that the snapshot covers
 }
 
 // Open opens or creates a data directory and recovers its state. It fails with [ErrLocked] if the
@@ -94,10 +93,6 @@ func Open(opts Options) (*Disk, error) {
 		return nil, errors.Join(wrapNoSpace(err), dirLock.Close())
 	}
 
-	// wal.bytesWritten starts at zero, but the existing segments may add to the next snapshot too.
-	for _, seg := range d.wal.segments {
-		d.walBytesAtSnapshot -= seg.size
-	}
 	d.checkSpaceLocked()
 	d.wal.waitForSpace = d.waitForSpace
 	return d, nil

@@ -46,6 +46,10 @@ type Options struct {
 	// SnapshotThreshold is how many bytes the caller writes to the WAL between two snapshots, unless the
 	// latest snapshot is larger. Released segments are kept for recycling up to that size.
 	SnapshotThreshold int64
+	// StateSize, if not nil, returns the size in bytes that a snapshot of the state machine would have now,
+	// and that of the entries in the WAL that have not been applied to it yet. It must be fast and safe for
+	// concurrent use. Without it, the next snapshot is taken to be as large as the latest one.
+	StateSize func() (applied, unapplied int64)
 	// Node is the ID of the node that owns the directory. It must not be 0.
 	Node uint64
 	// Load restores the state machine from a snapshot and returns the snapshot's metadata. Open calls
@@ -66,6 +70,9 @@ func (o *Options) setDefaults() {
 	}
 	if o.SegmentSize == 0 {
 		o.SegmentSize = defaultSegmentSize
+	}
+	if o.StateSize == nil {
+		o.StateSize = func() (int64, int64) { return 0, 0 }
 	}
 	if o.writeBackSize == 0 {
 		o.writeBackSize = defaultWriteBackSize

@@ -136,7 +136,6 @@ func (f *SnapshotFile) publish(info snapshotInfo) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.partialSnapshotBytes -= info.size
-	d.walBytesAtSnapshot = f.writer.walBytes
 	d.snapshot = info
 	return nil
 }

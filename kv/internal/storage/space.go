@@ -34,19 +34,29 @@ const (
 type Space struct {
 	// Free includes the ballast file and partially written snapshots.
 	Free int64
-	// NextSnapshot is an upper bound on the size of the next snapshot: the size of the latest one plus
-	// everything that has been written to the WAL since.
+	// NextSnapshot is the size of a snapshot of the state machine, or that of the latest snapshot if it
+	// is larger, because a received one is saved before the state machine has it.
 	NextSnapshot int64
+	// Unapplied is the size of the entries that are in the WAL but not in the state machine yet. The next
+	// snapshot grows by about as much if they all add keys.
+	Unapplied int64
 	// Margin is set aside for deletes, votes and other small writes.
 	Margin int64
 }
 
 // Reserve returns the free space in bytes below which no more data should be stored. "Disk size" in
 // docs/operating.md derives from it how large a disk must be.
-func (s Space) Reserve() int64 { return s.NextSnapshot + s.Margin }
+func (s Space) Reserve() int64 { return s.NextSnapshot + s.Unapplied + s.Margin }
 
-// Space returns the last measurement. It is safe for concurrent use.
-func (d *Disk) Space() Space { return *d.space.Load() }
+// Space returns the last measurement of the free space, and what it is needed for now. It is safe for
+// concurrent use.
+func (d *Disk) Space() Space {
+	space := *d.space.Load()
+	applied, unapplied := d.opts.StateSize()
+	space.NextSnapshot = max(space.NextSnapshot, applied)
+	space.Unapplied = unapplied
+	return space
+}
 
 // Stalled reports whether a write to the WAL is waiting for free space. It is safe for concurrent
 // use.
@@ -99,14 +109,14 @@ func (d *Disk) measureSpaceLocked() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.walBytesAtMeasure = int64(d.wal.bytesWritten.Load())
-	space := Space{
+	d.space.Store(&Space{
 		Free:         free + min(d.partialSnapshotBytes, math.MaxInt64-free),
-		NextSnapshot: d.snapshot.size + d.walBytesAtMeasure - d.walBytesAtSnapshot,
+		NextSnapshot: d.snapshot.size,
 		Margin:       minSpaceMargin + d.snapshot.size/8,
-	}
-	isLow := space.Free-space.Reserve() < space.Margin
+	})
 
-	d.space.Store(&space)
+	space := d.Space()
+	isLow := space.Free-space.Reserve() < space.Margin
 	d.lowSpace.Store(isLow)
 	d.wal.lowSpace = isLow
 }

@@ -88,15 +88,28 @@ func TestLowSpaceRemovesSpares(t *testing.T) {
 	f.fs.SetCapacity(16 << 20)
 	assert.True(t, d.CheckSpace(), "space is not low")
 	assert.Zero(t, countSpares())
-	// The reserve covers the last snapshot and everything written since it began.
-	reserve := d.Space().Reserve()
-	require.GreaterOrEqual(t, reserve, int64(16<<20+1000+80))
-	require.LessOrEqual(t, reserve, int64(17<<20))
 	f.fs.Kill()
-	d = open(t, f.opts)
-	requireLog(t, d, 8, 9, 1, 1, 8)
-	after := d.Space().Reserve()
-	assert.GreaterOrEqual(t, after, reserve, "the reserve must include segments from before the restart")
+	requireLog(t, open(t, f.opts), 8, 9, 1, 1, 8)
+}
+
+// The reserve follows the state machine between two measurements, and ignores what the WAL has overwritten.
+func TestReserveCoversTheNextSnapshot(t *testing.T) {
+	f := newTestDir(t)
+	var applied, unapplied int64
+	f.opts.StateSize = func() (int64, int64) { return applied, unapplied }
+	d := open(t, f.opts)
+	write(t, d, appendMessage(1, 1, 1, 1, 1, 1))
+	saveSnapshot(t, d, 1, 1, strings.Repeat("x", 1000))
+	write(t, d, appendMessage(2, 100, 1, 1, 1, 1))
+	d.CheckSpace()
+	forSnapshot := func() int64 { return d.Space().Reserve() - d.Space().Margin }
+
+	saved := forSnapshot()
+	assert.InDelta(t, 1000, saved, 50, "a snapshot that the state machine has not loaded yet")
+	unapplied = 300
+	assert.Equal(t, saved+300, forSnapshot())
+	applied = 5000
+	assert.EqualValues(t, 5300, forSnapshot())
 }
 
 // While space is low, a ballast file reserves some of it for the WAL. That space must count as

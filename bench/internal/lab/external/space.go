@@ -26,8 +26,8 @@ const (
 
 	// memoryAmplification allows for the allocator, which rounds sizes up.
 	memoryAmplification = 1.25
-	// diskAmplification allows for two snapshots, a WAL as large as a snapshot, and the next snapshot.
-	diskAmplification = 4
+	// diskAmplification is the factor of "Disk size" in docs/operating.md.
+	diskAmplification = 4.25
 	// keyOverhead is an upper bound on the bytes that a node keeps for a key besides the key and its value.
 	keyOverhead = 200
 

@@ -75,7 +75,7 @@ func TestKeysMustFitIntoHalfOfTheFreeSpace(t *testing.T) {
 			wantErr: "set the node's memory-limit, without which it counts as having 2 GiB",
 		},
 		"just enough disk space": {fixed: "keys: 8, value-size: 1MiB", node: disk},
-		"too little disk space":  {fixed: "keys: 10, value-size: 1MiB", node: disk, wantErr: "104 MiB of disk space"},
+		"too little disk space":  {fixed: "keys: 10, value-size: 1MiB", node: disk, wantErr: "107 MiB of disk space"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			err := largestDemand(expand(t, tt.fixed, tt.vary), 10*time.Second).check([]*clusterv1.StatusResponse{
