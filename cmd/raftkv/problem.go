@@ -28,6 +28,7 @@ const (
 	causeUnreachable       cause = "unreachable from this host"
 	causePeerRejects       cause = "rejects peer connections"
 	causePeerInactive      cause = "unreachable from the leader"
+	causePeerWaits         cause = "waits for its disk instead of responding"
 	causePeerStalled       cause = "replication is stalled"
 )
 
@@ -128,6 +129,9 @@ func peerProblems(st *clusterv1.StatusResponse, running statuses) []problem {
 		rejects := peer.GetCounters()["rejected"] != 0
 		inactive := progress[id] != nil && !progress[id].GetRecentActive()
 		switch {
+		case inactive && !rejects && running[id].GetCounters()["raft_loop_waiting"] != 0:
+			problems = append(problems, problemf(id, causePeerWaits,
+				"does not respond to the leader, because raft-loop=%s waits for its disk", running[id].GetConfig()["raft-loop"]))
 		case inactive && !rejects:
 			advice := "Restart it, or replace it if its data is lost"
 			if running[id] != nil {

@@ -74,3 +74,39 @@ func TestStatusNamesUncheckedVoter(t *testing.T) {
 	require.Len(t, problems, 1)
 	assert.Contains(t, problems[0].description, "node 2: its links were not checked")
 }
+
+// A loop that waits responds to no heartbeat, although the network works. A broken link is still named.
+func TestStatusBlamesTheDiskOfALoopThatWaits(t *testing.T) {
+	const waits = "node 2: does not respond to the leader, because raft-loop=serial waits for its disk"
+	for name, test := range map[string]struct {
+		isActive           bool
+		waiting, connected uint64
+		want               string
+	}{
+		"waiting":            {waiting: 1, connected: 1, want: waits},
+		"between two fsyncs": {isActive: true, waiting: 1, connected: 1},
+		"not waiting":        {connected: 1, want: "node 2: no response. It is running, so check that the other nodes"},
+		"also disconnected":  {waiting: 1, want: "node 1: its link to node 2 at a:2 is broken"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			leader := &clusterv1.StatusResponse{
+				NodeId:     1,
+				Membership: &kvv1.Membership{Voters: []uint64{1, 2}},
+				Progress:   []*clusterv1.PeerProgress{{Id: 2, RecentActive: test.isActive}},
+				Transport: []*clusterv1.PeerTransport{
+					{Id: 2, PeerAddress: "a:2", Counters: map[string]uint64{"connected": test.connected}},
+				},
+			}
+			problems := peerProblems(leader, statuses{1: leader, 2: {
+				Counters: map[string]uint64{"raft_loop_waiting": test.waiting},
+				Config:   map[string]string{"raft-loop": "serial"},
+			}})
+			if test.want == "" {
+				assert.Empty(t, problems)
+				return
+			}
+			require.Len(t, problems, 1)
+			assert.Contains(t, problems[0].description, test.want)
+		})
+	}
+}

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/kv/client"
+	"raftlab/kv/internal/storage"
 	"raftlab/kv/internal/storage/storagetest"
 )
 
@@ -58,6 +59,31 @@ func TestLeaderThatWaitsForAFrozenDisk(t *testing.T) {
 				require.NoError(t, getOp(client.ReadFollower)(ctx, cl, 0))
 			})
 		})
+	}
+}
+
+// The status of a node says why the leader does not hear from it, also if it used to be the leader.
+func TestStatusShowsALoopThatWaits(t *testing.T) {
+	for _, loop := range []string{"async", "blocking", "serial"} {
+		for role, index := range map[string]int{"leader": 0, "follower": 1} {
+			t.Run(loop+" "+role, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					c := startVirtualCluster(t, 3, "storage", StorageWAL, "raft-loop", loop)
+					stalled := c.members[index]
+					isWaiting := func() bool {
+						return stalled.fetchStatus(t.Context(), t).GetCounters()["raft_loop_waiting"] != 0
+					}
+					stalled.disk.SetFaults(storage.Faults{Stall: true})
+					_ = clientPut(t.Context(), c.newClient(t, 1, true)) // a stalled leader may fail it
+					time.Sleep(5 * time.Second)
+					assert.Equal(t, loop != "async", isWaiting())
+
+					stalled.disk.SetFaults(storage.Faults{})
+					time.Sleep(time.Second)
+					assert.False(t, isWaiting())
+				})
+			})
+		}
 	}
 }
 

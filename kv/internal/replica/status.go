@@ -41,6 +41,7 @@ type Status struct {
 	AdmittedOps     uint64 `gauge:"operations_admitted" usage:"commands and reads in flight"`
 	AdmittedBytes   uint64 `gauge:"admitted_bytes" usage:"total size of the commands in flight"`
 	Overloaded      bool   `gauge:"admission_rejecting" usage:"whether admission control has caused a rejection in the last 3 seconds"`
+	LoopWaiting     bool   `gauge:"raft_loop_waiting" usage:"whether raft-loop makes the node wait for its disk right now, during which it does not respond to its peers"`
 	AppendLatency   uint64 `gauge:"append_nanos" usage:"latency of appending to the local log: the lower of the last two samples, or the age of the append in flight if that is higher; 0 after 10 seconds without appends"`
 }
 
@@ -159,6 +160,7 @@ func (c *core) Status() Status {
 		Problem:         cmp.Or(c.problem, c.withAppendFailure(c.handoverProblem())),
 		QueuedCommands:  uint64(len(c.queue) + c.pacer.queued()),
 		InFlightEntries: uint64(len(c.pending)),
+		LoopWaiting:     c.isWaiting(),
 		AppendLatency:   uint64(c.appendMonitor.latency(c.now)),
 	}
 	s.FirstIndex, _ = c.log.FirstIndex()
