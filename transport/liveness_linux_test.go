@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"net"
 	"sync"
 	"testing"
 	"time"
@@ -24,6 +25,13 @@ func startPairBehindFirewall(t *testing.T, cfg Config) (a, b *testServer, wall *
 	return a, b, wall
 }
 
+// assertSilenceIsExplained checks the errors in the log, which are also those of the peer's status.
+func assertSilenceIsExplained(t *testing.T, s *testServer, wall *testutil.Firewall) {
+	t.Helper()
+	assert.NotZero(t, s.logs.count("the peer at "+wall.Addr().String()+" stopped acknowledging packets"))
+	assert.Zero(t, s.logs.count(net.ErrClosed.Error()))
+}
+
 // Dead connections are replaced before HTTP/2 pings would detect them.
 func TestDeadConnectionsAreReplaced(t *testing.T) {
 	const soonerThanPings = keepaliveTime + keepaliveTimeout - time.Second
@@ -42,6 +50,7 @@ func TestDeadConnectionsAreReplaced(t *testing.T) {
 		assert.Less(t, time.Since(start), soonerThanPings)
 		a.transport.Send([]*pb.Message{heartbeat(1, 2), appendMessage(0, 100), appendMessage(1, 1<<20)})
 		b.waitFor(t, "messages on both lanes", func() bool { return len(b.stepped) == 3 })
+		assertSilenceIsExplained(t, a, wall)
 	})
 	for name, cfg := range map[string]Config{
 		"stream": {},
@@ -62,6 +71,7 @@ func TestDeadConnectionsAreReplaced(t *testing.T) {
 				return len(kinds) == 2
 			})
 			assert.Less(t, time.Since(start), soonerThanPings)
+			assertSilenceIsExplained(t, a, wall)
 		})
 	}
 	run("snapshot", func(t *testing.T) {
@@ -81,6 +91,7 @@ func TestDeadConnectionsAreReplaced(t *testing.T) {
 		a.transport.Send([]*pb.Message{defaultSnapshotMessage()})
 		a.waitFor(t, "the second transfer", func() bool { return len(a.snapshotReports) == 2 })
 		assert.Equal(t, []bool{false, true}, a.snapshotReports)
+		assertSilenceIsExplained(t, a, wall)
 	})
 
 	// Neither a peer that is too busy to respond nor a message that takes long to arrive looks dead.

@@ -1,6 +1,7 @@
 package dial
 
 import (
+	"net"
 	"regexp"
 	"strconv"
 	"strings"
@@ -14,9 +15,11 @@ import (
 
 // DescribeError returns the message of a gRPC error for display to a user, as one line without
 // control characters. It omits a proxy's error page, strips the prefixes that grpc-go adds to
-// connection errors, and replaces common TLS errors with an explanation.
+// connection errors, and replaces common TLS errors and the error of a dead connection with an
+// explanation.
 func DescribeError(err error) string {
 	message := describeConnectionError(printable.OmitErrorPages(status.Convert(err).Message()))
+	message = deadConnPattern.ReplaceAllString(message, "the peer at $1 stopped acknowledging packets")
 	return strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) {
 			return r
@@ -24,6 +27,13 @@ func DescribeError(err error) string {
 		return ' '
 	}, message)
 }
+
+// deadConnPattern matches grpc-go's error for an established connection that was closed at this end, and
+// captures the remote address. Only [Liveness] causes it, because grpc-go reports its own reason when it closes
+// a connection. A wrapper of the socket could return a better error, but grpc-go pools the read buffer only of
+// a bare *net.TCPConn.
+var deadConnPattern = regexp.MustCompile(
+	`error reading from server: (?:raw-)?read \w+ (?:\S+->)?(\S+): use of closed network connection`)
 
 // describeConnectionError returns the cause of a connection error, and any other message as it is.
 func describeConnectionError(message string) string {
@@ -33,6 +43,10 @@ func describeConnectionError(message string) string {
 		return message
 	}
 
+	// grpc-go closes the connection itself when the time to establish it is up.
+	if strings.HasPrefix(cause, "error reading server preface: ") && strings.HasSuffix(cause, net.ErrClosed.Error()) {
+		return "the node's host accepted the connection, but the node did not respond"
+	}
 	for _, known := range tlsErrors {
 		if strings.Contains(cause, known.substring) {
 			return known.explanation

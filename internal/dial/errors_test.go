@@ -1,17 +1,23 @@
 package dial_test
 
 import (
+	"context"
 	"fmt"
+	"net"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"raftlab/internal/dial"
 	"raftlab/internal/printable"
+	"raftlab/internal/simnet"
 	"raftlab/internal/testutil"
 )
 
@@ -34,4 +40,35 @@ func TestErrorPageIsOmitted(t *testing.T) {
 func TestErrorIsDescribedInOneLine(t *testing.T) {
 	assert.Equal(t, "no upstream [0m für Knoten 2",
 		dial.DescribeError(status.Error(codes.Unavailable, "no\nupstream\x1b[0m für Knoten 2")))
+}
+
+// The server never reads or writes, except for its preface in the first case.
+func TestSilentPeerIsExplained(t *testing.T) {
+	const emptySettingsFrame = "\x00\x00\x00\x04\x00\x00\x00\x00\x00"
+	for want, preface := range map[string]string{
+		"the peer at server:1 stopped acknowledging packets":                    emptySettingsFrame,
+		"the node's host accepted the connection, but the node did not respond": "",
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			network := simnet.New(1)
+			listener := network.Listen("server:1")
+			defer listener.Close()
+			go func() {
+				if accepted, err := listener.Accept(); err == nil && preface != "" {
+					_, _ = accepted.Write([]byte(preface))
+				}
+			}()
+			conn, err := dial.To("server:1", grpc.WithContextDialer(func(ctx context.Context, to string) (net.Conn, error) {
+				socket, err := network.Dialer("client")(ctx, to)
+				if err == nil && preface != "" {
+					time.AfterFunc(dial.DeadConnTimeout, func() { _ = socket.Close() }) // as Liveness does
+				}
+				return socket, err
+			}))
+			require.NoError(t, err)
+			defer conn.Close()
+			err = conn.Invoke(t.Context(), "/service/Method", &emptypb.Empty{}, &emptypb.Empty{})
+			assert.Equal(t, want, dial.DescribeError(err))
+		})
+	}
 }

@@ -154,7 +154,7 @@ func (l *Liveness) check() {
 			l.Log.Warn("closing a dead connection: the peer has stopped acknowledging packets", "silence", silence)
 		}
 		_ = socket.SetLinger(0) // the unsent data cannot be delivered anyway
-		_ = socket.Close()      // the connection's reader reports the failure
+		_ = socket.Close()      // the connection's reader reports the failure; see deadConnPattern
 		return true
 	})
 	if len(l.sockets) > 0 {

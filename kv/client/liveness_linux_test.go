@@ -25,7 +25,7 @@ func TestDeadConnectionIsReplaced(t *testing.T) {
 
 	wall.DropState(t)
 	if err := put(); err != nil { // on a slow machine, the connection may already have been replaced
-		require.ErrorContains(t, err, "use of closed network connection")
+		require.ErrorContains(t, err, "the peer at "+wall.Addr().String()+" stopped acknowledging packets")
 	}
 	require.NoError(t, put())
 }
