@@ -75,7 +75,7 @@ func TestStatusShowsALoopThatWaits(t *testing.T) {
 					}
 					stalled.disk.SetFaults(storage.Faults{Stall: true})
 					_ = clientPut(t.Context(), c.newClient(t, 1, true)) // a stalled leader may fail it
-					time.Sleep(5 * time.Second)
+					time.Sleep(2 * time.Second)
 					assert.Equal(t, loop != "async", isWaiting())
 
 					stalled.disk.SetFaults(storage.Faults{})

@@ -57,11 +57,11 @@ func TestStalledAndIsolatedLeaderHoldsItsClients(t *testing.T) {
 					time.Sleep(10 * time.Millisecond)
 				}
 
-				time.Sleep(time.Minute)
+				time.Sleep(20 * time.Second) // longer than the client's keepalive takes
 				if loop != "async" {
 					require.Empty(t, ended)
 					c.members[0].disk.SetFaults(storage.Faults{})
-					time.Sleep(10 * time.Second)
+					time.Sleep(5 * time.Second)
 				}
 				assert.Len(t, ended, 2)
 			})
