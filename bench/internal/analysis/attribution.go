@@ -9,10 +9,14 @@ import (
 	"raftlab/bench/internal/stats"
 )
 
+// minFraction is the smallest part of a difference in latency that an attribution does not neglect.
+const minFraction = 0.1
+
 // Attribute finds the stage in which the slower variant loses the most time: that of its
 // slowest 1% of requests if the metric is p99 or above, and otherwise that of all. It returns nil
 // unless these are significantly slower and that stage accounts for a tenth of it or more. If that
-// holds for both writes and gets, it explains those that lose more.
+// holds for both writes and gets, it explains those that lose more. It does not explain a path whose
+// stages exceed the latency by a tenth of the difference or more.
 func Attribute(metric string, faster, slower *Samples) *answer.Attribution {
 	if !results.IsThroughput(metric) && !results.IsLatency(metric) { // averages cannot explain a single event
 		return nil
@@ -29,7 +33,11 @@ func Attribute(metric string, faster, slower *Samples) *answer.Attribution {
 		if extra.Center <= 0 || largest != nil && extra.Center <= largest.ExtraLatency.Center {
 			continue
 		}
-		if stage, ns := largestIncrease(faster, slower, path.Stages(), subset); ns >= 0.1*extra.Center {
+		minNs := minFraction * extra.Center
+		if max(faster.excessOfStages(path, subset), slower.excessOfStages(path, subset)) >= minNs {
+			continue
+		}
+		if stage, ns := largestIncrease(faster, slower, path.Stages(), subset); ns >= minNs {
 			largest = &answer.Attribution{
 				Slower:       slower.Variant.ID,
 				Faster:       faster.Variant.ID,
@@ -41,6 +49,13 @@ func Attribute(metric string, faster, slower *Samples) *answer.Attribution {
 		}
 	}
 	return largest
+}
+
+// excessOfStages returns by how many nanoseconds the stages on the nodes exceed the latency that the clients
+// saw. The nodes have then timed other requests too, such as slow ones from the end of the warm-up, and it
+// is unknown which stage is too long.
+func (s *Samples) excessOfStages(path stage.Path, subset stage.Subset) float64 {
+	return max(0, -s.Estimate(path.Remainder().Key(subset)).Center)
 }
 
 // commitParts are the stages that Commit stands for.

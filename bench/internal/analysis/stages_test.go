@@ -77,7 +77,8 @@ func TestAttribution(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		slow []runtest.Breakdown
-		want answer.Attribution // without the variants and the interval; zero if there must be none
+		fast []runtest.Breakdown // if not the usual
+		want answer.Attribution  // without the variants and the interval; zero if there must be none
 	}{
 		{
 			name: "disk",
@@ -99,6 +100,15 @@ func TestAttribution(t *testing.T) {
 			slow: slower(fast, runtest.Outside, 400e3, 410e3),
 			want: answer.Attribution{Stage: stage.WriteClient, Fraction: 1},
 		},
+		{
+			name: "the nodes of the faster variant timed other requests too",
+			slow: slower(fast, runtest.InDisk, 900e3),
+			fast: slower(slower(fast, runtest.InDisk, 900e3), runtest.Outside, -900e3),
+		},
+		{
+			name: "the nodes of the slower variant timed other requests too",
+			slow: slower(slower(slower(fast, runtest.InQueue, 400e3), runtest.InDisk, 900e3), runtest.Outside, -900e3),
+		},
 		{name: "noise", slow: slower(fast, runtest.InDisk, 900e3, -900e3, 300e3, -200e3)},
 		{name: "no difference", slow: fast},
 		{name: "too few repetitions", slow: slower(fast, runtest.InDisk, 900e3)[:3]},
@@ -110,7 +120,10 @@ func TestAttribution(t *testing.T) {
 				runtest.Throughputs{"v01": {100, 101, 99, 100, 100}, "v02": {200, 203, 198, 200, 201}},
 			)
 			runtest.SetStages(run, "v01", tt.slow...)
-			runtest.SetStages(run, "v02", fast...)
+			if tt.fast == nil {
+				tt.fast = fast
+			}
+			runtest.SetStages(run, "v02", tt.fast...)
 			got := runtest.FirstResult(run).Attribution
 			if tt.want.Stage == "" {
 				assert.Nil(t, got)
