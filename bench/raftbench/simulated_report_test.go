@@ -55,6 +55,8 @@ func TestSimulationRejectsWhatNeedsRealTime(t *testing.T) {
 	assert.NoError(t, err, "these apply to the variant in real time")
 	_, _, err = expandWith(t, "", both+"--cores 0")
 	assert.ErrorContains(t, err, "no variant can run with topology=simulated: a closed loop")
+	_, _, err = expandWith(t, "fixed: {events: kill 4 at 1s}", "--topology simulated --link-delay 1ms")
+	assert.ErrorContains(t, err, `no variant is feasible: event "kill 4 at 1s" refers to node 4`)
 	_, _, err = expandWith(t, "", both+"--link-delay 1ms --max-regression 2%")
 	assert.ErrorContains(t, err, "--max-regression cannot compare topology=simulated")
 }

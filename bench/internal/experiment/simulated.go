@@ -35,11 +35,12 @@ func (e *Experiment) groupByTopology() {
 	}
 }
 
-// checkSimulation returns a *results.UsageError if the user has asked for a simulation, and all of its
-// variants have been skipped.
+// checkSimulation returns a *results.UsageError if the user has asked for a simulation, and only variants
+// in real time are left. If none at all is left, the reason may have nothing to do with the topology.
 func (m *Matrix) checkSimulation(candidates []candidate) error {
 	i := slices.IndexFunc(candidates, func(c candidate) bool { return c.settings.IsSimulated() })
-	if i < 0 || !m.IsExplicit("topology") || slices.ContainsFunc(m.Measured(), (*Variant).IsSimulated) {
+	if i < 0 || !m.IsExplicit("topology") || len(m.Variants) == 0 ||
+		slices.ContainsFunc(m.Measured(), (*Variant).IsSimulated) {
 		return nil
 	}
 	return results.Usagef("no variant can run with topology=simulated: %s", m.infeasibleReason(&candidates[i]))
