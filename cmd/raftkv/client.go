@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"raftlab/internal/cli"
+	"raftlab/internal/dial"
 	"raftlab/kv/client"
 	"raftlab/kv/setting"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
@@ -128,7 +129,7 @@ func (o *globalOptions) annotateError(err error) error {
 		return &cli.ExitError{Code: exitUnknown, Err: err}
 	case e.Code == codes.InvalidArgument:
 		return &cli.ExitError{Code: exitUsage, Err: err}
-	case e.Unreachable:
+	case e.Unreachable && !strings.Contains(err.Error(), dial.FrozenNode):
 		return fmt.Errorf(
 			"%w (start a node with raftkv serve; if it uses TLS, set --tls-cert, --tls-key and --tls-ca)", err)
 	case e.Code == codes.DeadlineExceeded, errors.Is(err, context.DeadlineExceeded):

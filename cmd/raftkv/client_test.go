@@ -22,7 +22,9 @@ import (
 	"google.golang.org/grpc/status"
 
 	"raftlab/internal/clienttest"
+	"raftlab/internal/dial"
 	"raftlab/internal/testutil"
+	"raftlab/kv/client"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
@@ -247,6 +249,13 @@ func TestClientExitCodes(t *testing.T) {
 		}
 		cases.Go(func() { t.Run(name, test) })
 	}
+}
+
+func TestFrozenNodeNeedsNoStarting(t *testing.T) {
+	unreachable := &client.Error{Unreachable: true}
+	assert.ErrorContains(t, new(globalOptions).annotateError(unreachable), "start a node")
+	frozen := fmt.Errorf("%s: %w", dial.FrozenNode, unreachable)
+	assert.Equal(t, frozen, new(globalOptions).annotateError(frozen))
 }
 
 // With --exactly-once, each write is applied once even if responses are lost, and no session is

@@ -13,6 +13,9 @@ import (
 	"raftlab/internal/printable"
 )
 
+// FrozenNode is how [DescribeError] describes a failure to connect to a process that listens but does not run.
+const FrozenNode = "the node's host accepted the connection, but the node did not respond"
+
 // DescribeError returns the message of a gRPC error for display to a user, as one line without
 // control characters. It omits a proxy's error page, strips the prefixes that grpc-go adds to
 // connection errors, and replaces common TLS errors and the error of a dead connection with an
@@ -45,7 +48,7 @@ func describeConnectionError(message string) string {
 
 	// grpc-go closes the connection itself when the time to establish it is up.
 	if strings.HasPrefix(cause, "error reading server preface: ") && strings.HasSuffix(cause, net.ErrClosed.Error()) {
-		return "the node's host accepted the connection, but the node did not respond"
+		return FrozenNode
 	}
 	for _, known := range tlsErrors {
 		if strings.Contains(cause, known.substring) {
