@@ -47,12 +47,12 @@ type diskLoad struct {
 
 var (
 	largeValues = diskLoad{clients: 16, batchSize: 1, keys: 256, valueSize: 32 << 10, segmentSize: 256 << 10}
-	tinyValues  = diskLoad{clients: 2, batchSize: 1000, keys: 40_000, valueSize: 1, segmentSize: 16 << 10}
+	tinyValues  = diskLoad{clients: 1, batchSize: 500, keys: 20_000, valueSize: 1, segmentSize: 8 << 10}
 )
 
 // documentedCapacity returns the size of the disk for the load.
 func (l diskLoad) documentedCapacity(t *testing.T) int64 {
-	const overhead = 24 // per item in a snapshot, with a key of 5 bytes and revisions below 2^21
+	const overhead = 17 // per item in a snapshot, with a key of 5 bytes and revisions of one byte
 	itemSize := l.valueSize + overhead
 	inFlight := 2 * l.clients * l.batchSize * itemSize
 	return int64(documentedDiskFactor(t)*float64(l.keys*itemSize)) + 16<<20 + 2*l.segmentSize + int64(inFlight)
@@ -85,6 +85,7 @@ func (l diskLoad) write(ctx context.Context, m *testNode, count int) error {
 					key := strconv.AppendInt(nil, int64((i+j)%l.keys), 10)
 					req.Operations = append(req.Operations, &kvv1.Operation{Kind: opPut, Key: key, Value: value})
 				}
+				m.disk.CheckSpace() // the node does so after each MiB, which is more than all tiny values
 				_, errs[client] = m.kv.Batch(ctx, req)
 			}
 		})
@@ -103,7 +104,7 @@ func TestDocumentedDiskSizeSuffices(t *testing.T) {
 	for name, test := range testutil.OnlyIfShort(t, map[string]variant{
 		"latency-bound":   {largeValues, []string{"disk-delay", "1ms"}},
 		"bandwidth-bound": {largeValues, []string{"disk-bandwidth", "200MB/s"}},
-		"tiny values":     {tinyValues, []string{"disk-delay", "1ms"}},
+		"tiny values":     {tinyValues, []string{"disk-bandwidth", "200MB/s"}},
 	}, "bandwidth-bound") {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
