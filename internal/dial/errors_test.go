@@ -52,7 +52,7 @@ func TestSilentPeerIsExplained(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			network := simnet.New(1)
 			listener := network.Listen("server:1")
-			defer listener.Close()
+			defer func() { _ = listener.Close() }()
 			go func() {
 				if accepted, err := listener.Accept(); err == nil && preface != "" {
 					_, _ = accepted.Write([]byte(preface))
@@ -66,7 +66,7 @@ func TestSilentPeerIsExplained(t *testing.T) {
 				return socket, err
 			}))
 			require.NoError(t, err)
-			defer conn.Close()
+			defer func() { _ = conn.Close() }()
 			err = conn.Invoke(t.Context(), "/service/Method", &emptypb.Empty{}, &emptypb.Empty{})
 			assert.Equal(t, want, dial.DescribeError(err))
 		})
