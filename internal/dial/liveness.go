@@ -12,6 +12,9 @@ import (
 // DeadConnTimeout is how long a node's host may leave packets unacknowledged before a connection to
 // it is replaced. It allows for four retransmissions on a fast network, and [Liveness] extends it on
 // a slow one.
+//
+// It exceeds the default election timeout. If only the connection for heartbeats dies silently, an idle
+// follower therefore takes its leader for dead.
 const DeadConnTimeout = 4 * time.Second
 
 const (

@@ -14,6 +14,9 @@
 // The speed of a real core differs between machines, and on a shared one from moment to moment. Between two
 // instants, the package therefore times a fixed piece of work, and scales the CPU time by its recent speed. That
 // removes most of the difference, but less of it for work that mostly waits for memory.
+//
+// A host also pays for the emulation of its links, and for the lab's status requests. The latter can be a quarter
+// of its CPU time in a short trial with a light load.
 package simcpu
 
 import (

@@ -15,6 +15,7 @@ import (
 
 const (
 	// TCP's throughput follows the square root of the losses, so windowLosses keep its error below 10%.
+	// A trial also waits for the losses of a link that the quorum does not need.
 	windowLosses = 40
 	// Slow start overshoots, and each loss takes back only 30% of the congestion window. warmupLosses take back
 	// a factor of a thousand.

@@ -84,7 +84,8 @@
 // lies in the window. An open loop counts the operations that are due in the window. That includes its
 // backlog, because those operations have waited the longest. Its throughput also credits the work that
 // the warm-up has left in the target's queue, because the window pays for it. Bytes and the
-// operations of each class are prorated in the same way.
+// operations of each class are prorated in the same way. Prorating assumes that transfers take turns.
+// Large gets share an interface instead, and their throughput can be up to 1% too high.
 //
 // After the window, both wait up to Config.DrainTimeout for operations in flight, but an open loop
 // that is behind its schedule waits only up to Config.BacklogTimeout, and in the whole

@@ -27,6 +27,8 @@ func (f *limitedFile) WriteAt(p []byte, offset int64) (int, error) {
 // emulated bandwidth. A WAL writes them only until it has segments to recycle, which takes longer than
 // most measurements, so they would halve a throughput that a node in service sustains. The real file
 // still gets them, because its fsyncs would otherwise be slower than those of a recycled segment.
+//
+// While the store grows and after a restart, a real disk therefore writes about half as much again.
 func exemptPreallocation(file File, recordsEnd int64) {
 	if f, ok := file.(*limitedFile); ok {
 		f.dirtyEnd = min(f.dirtyEnd, roundUpToPage(recordsEnd))

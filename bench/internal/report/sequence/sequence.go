@@ -1,6 +1,12 @@
 // Package sequence turns recordings into sequence diagrams. A recording is far too long to draw, so this
 // package chooses the requests to show, finds what each of them waited for, and words what happened around
 // them. Package chart does the drawing.
+//
+// A recording limits what a diagram can show:
+//
+//   - A node records neither when a request arrives nor when its response leaves, so the first and last steps of
+//     a put don't separate the client's RPC from the leader's queues.
+//   - Forwarded requests, the end of a fault, and changes to the set of voters are not recorded.
 package sequence
 
 import (
