@@ -8,5 +8,5 @@
 //		raftbench.Main(target.System{Name: "mystore", Start: start, Connect: connect})
 //	}
 //
-// The program then accepts --set target=mystore. See docs/stores.md for a complete example.
+// The program then accepts --set target=mystore. See docs/libraries.md for a complete example.
 package raftbench

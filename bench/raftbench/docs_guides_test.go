@@ -16,7 +16,7 @@ func TestDocumentedValuesAreAccepted(t *testing.T) {
 	assignmentPattern := regexp.MustCompile("`(?:--set )?([a-z][a-z-]*)=([^` ]+)`")
 	var settings experiment.Settings
 	all := settings.All()
-	for _, path := range []string{"docs/settings.md", "docs/chunking.md", "docs/other-software.md"} {
+	for _, path := range []string{"docs/tuning.md", "docs/benchmarks.md", "docs/accuracy.md", "docs/libraries.md"} {
 		matches := assignmentPattern.FindAllStringSubmatch(readDocument(t, path), -1)
 		assert.NotEmpty(t, matches, "the pattern finds nothing in %s", path)
 		for _, match := range matches {

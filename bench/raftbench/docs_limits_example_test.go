@@ -7,7 +7,7 @@ import (
 	"google.golang.org/grpc"
 )
 
-// The rest of this file is the example in docs/chunking.md.
+// The rest of this file is the example in docs/tuning.md.
 
 const (
 	maxMessageSize = 4 << 20               // the lowest receive limit of any node

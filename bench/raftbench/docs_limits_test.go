@@ -22,9 +22,9 @@ import (
 
 func TestDocumentedLimitsAreTheTestedOnes(t *testing.T) {
 	source := readDocument(t, "bench/raftbench/docs_limits_example_test.go")
-	_, example, _ := strings.Cut(source, "docs/chunking.md.\n\n")
-	_, section, _ := strings.Cut(readDocument(t, "docs/chunking.md"), "### Safe limits in Go\n")
-	section, _, _ = strings.Cut(section, "\n## ")
+	_, example, _ := strings.Cut(source, "docs/tuning.md.\n\n")
+	_, section, _ := strings.Cut(readDocument(t, "docs/tuning.md"), "### Safe limits in Go\n")
+	section, _, _ = strings.Cut(section, "\n### ")
 	blocks := findAll(regexp.MustCompile("(?s)```go\n(.*?)```"), section)
 	assert.Equal(t, []string{example}, blocks)
 	assert.Equal(t, transport.FittingAppendSize(maxMessageSize), maxAppendSize, "what raftkv derives and suggests")

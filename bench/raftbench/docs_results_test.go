@@ -49,22 +49,6 @@ func TestKeyResults(t *testing.T) {
 	}
 }
 
-// The README's first command is the one from which scripts/diagrams draws the image above it.
-func TestReadmeCommandDrawsItsDiagram(t *testing.T) {
-	const common = "bin/raftbench run --topology simulated --cores 0 "
-	unwrap := func(text string) string {
-		return strings.Join(strings.Fields(strings.ReplaceAll(text, "\\\n", "")), " ")
-	}
-	readme := readDocument(t, "README.md")
-	require.Contains(t, readme, "(docs/images/sequence-transport.svg)")
-	script := readDocument(t, "scripts/diagrams")
-	require.Contains(t, script, common+`"$@" --out`)
-
-	flags := findAll(regexp.MustCompile(`(?s)\ndraw transport '.*?'.*?'.*?'(.*?)\n\n`), script)
-	require.Len(t, flags, 1)
-	assert.Equal(t, common+unwrap(flags[0]), unwrap(shellBlocks(readme)[0].commands))
-}
-
 // findNumber returns the integer in the first submatch of a pattern.
 func findNumber(t *testing.T, pattern, text string) int {
 	t.Helper()

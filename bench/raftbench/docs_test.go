@@ -30,7 +30,7 @@ import (
 func documents(t *testing.T) []string {
 	t.Helper()
 	paths := []string{"README.md", "CHANGELOG.md", "CONTRIBUTING.md"}
-	for _, pattern := range []string{"docs/*.md", "docs/*/*.md", "findings/README.md"} {
+	for _, pattern := range []string{"docs/*.md", "docs/*/*.md", "findings/*.md"} {
 		found, err := fs.Glob(os.DirFS("../.."), pattern)
 		require.NoError(t, err)
 		paths = append(paths, found...)
@@ -101,16 +101,16 @@ func TestReadme(t *testing.T) {
 			}
 			assert.Empty(t, indentedCommandPattern.FindAllString(text, -1), "commands belong in fenced sh blocks")
 			if path == "README.md" {
-				assert.GreaterOrEqual(t, executed, 15, "number of commands that were run")
+				assert.GreaterOrEqual(t, executed, 7, "number of commands that were run")
 			}
 		})
 	}
 }
 
-// The Go test in the README passes in a module of its own, which the README's commands set up.
-func TestReadmeGoTest(t *testing.T) {
+// The documented Go test passes in a module of its own, which the commands after it set up.
+func TestDocumentedGoTest(t *testing.T) {
 	testutil.SkipIfShort(t)
-	_, text, _ := strings.Cut(readDocument(t, "README.md"), "\n```go\n")
+	_, text, _ := strings.Cut(readDocument(t, "docs/operating.md"), "\n```go\n")
 	source, text, _ := strings.Cut(text, "```")
 	blocks := shellBlocks(text)
 	require.NotEmpty(t, blocks)
@@ -223,14 +223,6 @@ func startInteractiveShell(t *testing.T, dir string, env ...string) (typeLine fu
 	}
 }
 
-func TestDocumentedExperimentsExist(t *testing.T) {
-	_, text, _ := strings.Cut(readDocument(t, "docs/experiments.md"), "\n| Experiment | What it measures |\n|---|---|\n")
-	text, _, _ = strings.Cut(text, "\n\n")
-	for row := range strings.SplitSeq(text, "\n") {
-		assert.Contains(t, experiment.Names(), strings.Split(row, "`")[1])
-	}
-}
-
 func readDocument(t *testing.T, path string) string {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join("..", "..", path))
@@ -256,10 +248,15 @@ func TestDocumentedNamesExist(t *testing.T) {
 	for name := range node.MetricNames() {
 		isMetric[strings.Replace(name, "_nanos", "_seconds", 1)] = true
 	}
-	notMetrics := []string{"stop_at_limit"}
+	// These belong to other software.
+	notMetrics := []string{
+		"api_batch_linger_ms", "election_timeout_max", "election_timeout_min", "heartbeat_interval",
+		"max_in_snapshot_log_to_keep", "max_payload_entries", "snapshot_max_chunk_size", "stream_append", "tcp_rmem",
+		"etcd_disk_wal_fsync_duration_seconds", "etcd_network_peer_round_trip_time_seconds",
+	}
 
 	var allText strings.Builder
-	for _, path := range []string{"README.md", "docs/operating.md", "docs/settings.md"} {
+	for _, path := range []string{"README.md", "docs/operating.md", "docs/tuning.md", "docs/benchmarks.md"} {
 		text := readDocument(t, path)
 		allText.WriteString(text)
 		assert.Subset(t, experiment.Names(), findAll(experimentPattern, text), "experiments in %s", path)
@@ -269,10 +266,9 @@ func TestDocumentedNamesExist(t *testing.T) {
 		}
 	}
 
-	notSettings := []string{"stall-disk", "raftlab-fail-fast"}
-	for _, path := range []string{"docs/settings.md", "docs/other-software.md"} {
+	for _, path := range []string{"docs/tuning.md", "docs/accuracy.md", "docs/libraries.md"} {
 		for _, name := range findAll(settingPattern, readDocument(t, path)) {
-			assert.True(t, isSetting[name] || slices.Contains(notSettings, name), "%s: there is no setting %s", path, name)
+			assert.True(t, isSetting[name], "%s: there is no setting %s", path, name)
 		}
 	}
 	for _, s := range nodeSettings {

@@ -87,26 +87,27 @@ func TestRequiredSettingsAreConfigurable(t *testing.T) {
 		"--chunk-size 64KiB --topology in-process")
 }
 
-// The README shows each use in a block that TestReadme runs.
-func TestReadmeShowsRequiredUses(t *testing.T) {
-	var executed []string
-	for _, block := range shellBlocks(readDocument(t, "README.md")) {
-		if block.skipReason == "" {
-			executed = append(executed, strings.Split(block.commands, "\n")...)
-		}
-	}
-	for use, patterns := range map[string][]string{
-		"run a ten-second load": {`^bin/raftbench run .*-d 10s`},
-		"compare chunk sizes":   {`^bin/raftbench run .*--chunk-size \w+,\w+`},
-		"simulate hardware":     {`^bin/raftbench run --topology simulated `},
-		"run a cluster for functional tests": {
+// Each use is shown in a block that TestReadme runs.
+func TestDocumentsShowRequiredUses(t *testing.T) {
+	for path, patterns := range map[string][]string{
+		"README.md": {
+			`^bin/raftbench run .*-d 10s`, `^bin/raftbench run .*--chunk-size \w+,\w+`,
+			`^bin/raftbench run --topology simulated `, `^go test .*-bench Cluster`,
+		},
+		"docs/operating.md": {
 			`^bin/raftkv serve --id 3 `, `^bin/raftkv cluster init`, `^bin/raftkv put `, `^bin/raftkv get `,
 		},
-		"run Go benchmarks": {`^go test .*-bench Cluster`, `^go tool benchstat `, `^go test .*-cpuprofile `},
+		"docs/benchmarks.md": {`^go tool benchstat `, `^go test .*-cpuprofile `},
 	} {
+		var executed []string
+		for _, block := range shellBlocks(readDocument(t, path)) {
+			if block.skipReason == "" {
+				executed = append(executed, strings.Split(block.commands, "\n")...)
+			}
+		}
 		for _, pattern := range patterns {
 			found := slices.ContainsFunc(executed, regexp.MustCompile(pattern).MatchString)
-			assert.True(t, found, "%s: the README has no tested command that matches %s", use, pattern)
+			assert.True(t, found, "%s has no tested command that matches %s", path, pattern)
 		}
 	}
 }

@@ -16,14 +16,14 @@ import (
 	"raftlab/internal/printable"
 )
 
-// codeBlock returns the first block of a language below a heading of docs/stores.md.
+// codeBlock returns the first block of a language below a heading of docs/libraries.md.
 func codeBlock(t *testing.T, heading, language string) string {
 	t.Helper()
 	root, err := filepath.Abs("../..")
 	require.NoError(t, err)
-	page, err := os.ReadFile(filepath.Join(root, "docs", "stores.md"))
+	page, err := os.ReadFile(filepath.Join(root, "docs", "libraries.md"))
 	require.NoError(t, err)
-	match := regexp.MustCompile("(?s)\n## " + heading + "\n.*?```" + language + "\n(.*?)\n```").FindSubmatch(page)
+	match := regexp.MustCompile("(?s)\n### " + heading + "\n.*?```" + language + "\n(.*?)\n```").FindSubmatch(page)
 	require.NotNil(t, match, heading)
 	if language == "sh" {
 		root = printable.ShellQuote(root)

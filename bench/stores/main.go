@@ -2,7 +2,7 @@
 // hashicorp/raft and dragonboat.
 //
 // `make build-stores` builds it together with their servers, and `make compare` benchmarks them
-// against raftkv. See docs/stores.md. It is a separate module, so that raftlab does not depend on any
+// against raftkv. See docs/libraries.md. It is a separate module, so that raftlab does not depend on any
 // of these stores.
 package main
 

@@ -11,6 +11,6 @@
 // raftbench starts a fresh cluster on this machine for each trial, measures its puts and gets, and
 // compares its settings. Emulated links and disks, events and --endpoints are only for raftkv.
 //
-// docs/stores.md shows how to add a store. The module bench/stores has complete implementations for
+// docs/libraries.md shows how to add a store. The module bench/stores has complete implementations for
 // etcd, NATS, hashicorp/raft and dragonboat.
 package target

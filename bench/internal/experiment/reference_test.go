@@ -68,7 +68,7 @@ func formatReference(t *testing.T) string {
 			title: "Nodes",
 			intro: "These settings configure each node. Every one of them is both a flag of `raftkv serve` and a\n" +
 				"setting of experiments. The defaults are those of `raftkv serve`, from which\n" +
-				"[`raftbench` differs in `codec`, and in `disk-delay` in a simulation](experiments.md#the-defaults).",
+				"[`raftbench` differs in `codec`, and in `disk-delay` in a simulation](benchmarks.md#the-defaults).",
 			configs: []any{&server.Node},
 		},
 		{

@@ -128,7 +128,7 @@ func describeLoss(c comparison, v *answer.VariantSummary) string {
 }
 
 // describeCliff explains why chunks of 64KiB are slower than both smaller and larger ones, if they are
-// and grpc-go's buffer pool is in use. See "The cliff above 32 KiB" in docs/chunking.md.
+// and grpc-go's buffer pool is in use. See "The cliff above 32 KiB" in docs/tuning.md.
 func describeCliff(c comparison) string {
 	below, above := c.with(param.ChunkSize.With("32KiB")), c.with(param.ChunkSize.With("64KiB"))
 	if len(below) == 0 || !c.avoidsAll(above) {

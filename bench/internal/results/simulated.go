@@ -105,7 +105,7 @@ func (v *Variant) DependsOnMachine(t *Trial, metric string) bool {
 }
 
 // maxUsableCores is about how many cores a real leader can keep busy before Raft's single goroutine is its
-// limit. "The simulated CPU" in docs/methodology.md derives it from profiles.
+// limit. "The simulated CPU" in docs/accuracy.md derives it from profiles.
 const maxUsableCores = 8
 
 // IsOptimistic reports whether a metric is a rate that a simulated CPU has limited in a trial of the

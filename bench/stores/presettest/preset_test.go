@@ -1,6 +1,6 @@
 // Package presettest compares the preset hashicorp-raft with the library itself. Both run in virtual
 // time on the same links, and computing takes no time. This prints the figures for the library in
-// docs/other-software.md:
+// docs/accuracy.md:
 //
 //	go test -C bench/stores ./presettest -v -all
 package presettest

@@ -1,6 +1,6 @@
 # raftkv with the Raft loop and the limits of etcd 3.7.4
 #
-# This is not etcd itself; docs/other-software.md compares the two. The paths below are in
+# This is not etcd itself; docs/accuracy.md compares the two. The paths below are in
 # go.etcd.io/etcd/server/v3. These things differ:
 # - The CPU cost is raftkv's, and no bbolt database shares the disk with the WAL.
 # - etcd rejects requests above 1.5 MiB. For that, add --max-request-size 1536KiB.

@@ -1,6 +1,6 @@
 # raftkv with the Raft loop and the limits of hashicorp/raft 1.7.3
 #
-# This is not the library itself; docs/other-software.md compares the two. The values are those of
+# This is not the library itself; docs/accuracy.md compares the two. The values are those of
 # DefaultConfig and of the library's TCP transport. These things differ:
 # - The CPU cost is raftkv's, and a write to the log takes one fsync, as in raft-wal. raft-boltdb
 #   needs two.

@@ -2,7 +2,7 @@
 // files, into raftbench settings.
 //
 // It follows CoreWorkload of the Java original (github.com/brianfrankcooper/YCSB), including its
-// defaults. docs/workloads.md lists the differences.
+// defaults. docs/benchmarks.md lists the differences.
 package ycsb
 
 import (

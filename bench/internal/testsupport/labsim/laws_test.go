@@ -25,7 +25,8 @@ import (
 	"raftlab/bench/raftbench"
 )
 
-// The laws, which docs/methodology.md states in words.
+// The laws. A failure prints its command line. First decide whether the law or the lab is wrong, and never
+// clamp a figure or invalidate a trial to satisfy a law.
 const (
 	lawLink      = "capacity of the link"
 	lawNIC       = "capacity of the interface"
