@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
-// These tests hold the rules of docs/chunking.md under the loads next to the one that shows them best.
+// These tests hold the rules of docs/tuning.md under the loads next to the one that shows them best.
 
 // adviceLoad is a closed loop of puts.
 type adviceLoad struct {
