@@ -91,14 +91,18 @@ func testGeneratorDeletion(t *testing.T, image string) {
 	require.NoError(t, r.cmd.Wait(), "%s", &r.stderr)
 
 	// Either the deleted generator had time to finish its window, or the trial was retried.
-	valid := 0
-	for _, trial := range r.read(t).Trials {
+	run := r.read(t)
+	valid := map[string][]int{}
+	for _, trial := range run.Trials {
 		t.Log(trial.Variant, trial.Repetition, trial.Outcome, trial.Problem)
 		if trial.Outcome == results.OutcomeOK {
-			valid++
+			valid[trial.Variant] = append(valid[trial.Variant], trial.Repetition)
 		}
 	}
-	require.Equal(t, 4, valid)
+	require.NotEmpty(t, run.Variants)
+	for _, variant := range run.Variants {
+		assert.Equal(t, []int{1, 2}, valid[variant.ID], "valid repetitions of %s", variant.ID)
+	}
 }
 
 // testOperatingGuide runs the commands under "Run a cluster on Kubernetes" in docs/operating.md. It
