@@ -42,7 +42,9 @@ type screening struct {
 type attempt struct {
 	experiment.Change
 
-	wasTried             bool // false if it is infeasible
+	wasTried             bool              // false if it is infeasible
+	params               map[string]string // as its variant names them, with the value that "auto" stands for
+	isCombination        bool              // of changes that were also tried alone
 	speedup, tailSpeedup float64
 	avoidsElections      bool
 }
@@ -90,7 +92,7 @@ func Screen(ctx context.Context, load *study.Runner, execute Executor, notify fu
 	promising := xslices.Filter(attempts, attempt.isPromising)
 	best, rest := shortlist(promising)
 	for _, a := range rest {
-		explanation.Unconfirmed = append(explanation.Unconfirmed, a.Fields.Map())
+		explanation.Unconfirmed = append(explanation.Unconfirmed, a.params)
 	}
 	return s.comparison(best, explanation), nil
 }
@@ -140,6 +142,7 @@ func (s *screening) try(ctx context.Context, changes []experiment.Change) ([]att
 		if a.wasTried {
 			primary, secondary := analyzer.Speedups(id)
 			a.speedup, a.tailSpeedup = primary.Factor, secondary.Factor
+			a.params = run.Variant(id).Params
 			a.avoidsElections = run.AvoidsElections(run.Variant(id))
 		}
 		attempts[i] = a
@@ -208,6 +211,7 @@ func (s *screening) tryTogether(ctx context.Context, parts []experiment.Change, 
 			parts, best = fewer, without
 		}
 	}
+	best[0].isCombination = true
 	return best, nil
 }
 

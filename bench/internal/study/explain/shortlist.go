@@ -10,15 +10,17 @@ const (
 )
 
 // shortlist divides the promising changes into the best of each role and the rest. It keeps their order.
+// A combination is always among the best, because it has beaten its parts. It is nobody's rival, or else it would lend
+// its gain to the setting that names it, and displace another.
 func shortlist(promising []attempt) (best, rest []attempt) {
 	for _, a := range promising {
 		var rivals []attempt
 		for _, other := range promising {
-			if other.Role == a.Role {
+			if other.Role == a.Role && !other.isCombination {
 				rivals = append(rivals, other)
 			}
 		}
-		if rankOfSetting(a.Name(), rivals) < shortlistedSettings || a.hasBestTail(rivals) {
+		if a.isCombination || rankOfSetting(a.Name(), rivals) < shortlistedSettings || a.hasBestTail(rivals) {
 			best = append(best, a)
 		} else {
 			rest = append(rest, a)

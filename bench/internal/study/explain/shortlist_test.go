@@ -42,6 +42,12 @@ func TestOnlyTheBestChangesAreConfirmed(t *testing.T) {
 			system: system{gains: gains{"calls=batched": 2.02, "batching=adaptive": 2.01, "codec=zero-copy": 2}},
 			want:   []string{"calls=batched", "batching=adaptive", "codec=zero-copy"},
 		},
+		"a combination besides two settings": {
+			system: system{flags: "batching=none codec=zero-copy", gains: gains{
+				"batching=greedy": 1.2, "codec=proto": 1.5, "calls=batched": 1.3,
+			}},
+			want: []string{"codec=proto", "calls=batched", "codec=proto batching=greedy"},
+		},
 		"the best tail": {
 			system: system{
 				gains:     gains{"calls=batched": 1.5, "codec=zero-copy": 1.2},
@@ -77,4 +83,11 @@ func TestDroppedChangeIsNotReportedAsNoGain(t *testing.T) {
 	assert.Equal(t, "One trial also suggested a gain from codec=zero-copy.", notes[0])
 	assert.Regexp(t, "^No gain was seen from .*peer-transport", notes[1])
 	assert.NotContains(t, notes[1], "codec")
+}
+
+func TestDroppedChangeIsNamedByItsEffectiveValue(t *testing.T) {
+	r, _ := system{flags: "chunk-size=4KiB", gains: map[string]float64{
+		"calls=batched": 1.5, "batching=adaptive": 1.3, "chunk-size=1MiB": 1.2,
+	}}.explain(t)
+	assert.Equal(t, "One trial also suggested a gain from chunk-size=1MiB.", r.Findings.Tables[0].Notes[0])
 }
