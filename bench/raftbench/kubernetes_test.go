@@ -74,8 +74,8 @@ func testConcurrentPodRuns(t *testing.T, image string) {
 	}
 }
 
-// testGeneratorDeletion deletes the pod of the load generator in the middle of a trial. It has two
-// variants, because a plain load retries nothing.
+// testGeneratorDeletion deletes the pod of the load generator in the middle of a trial. It compares
+// two loads, because a plain load retries nothing.
 func testGeneratorDeletion(t *testing.T, image string) {
 	r := startPodRun(t, image,
 		"--set", "storage=memory", "--clients", "8,9", "--repetitions", "2", "--duration", "10s", "--no-profiles")
