@@ -87,8 +87,8 @@ measure: {warmup: 100ms, duration: 500ms, repetitions: 6, profile-duration: 0s}
 	assert.LessOrEqual(t, falsePositives, max(1, 3*runs/20))
 }
 
-// TestSlowdownIsFound runs the regression gate on real builds of raftkv. A build whose operations
-// take 3% longer must fail it, and an identical build must pass.
+// TestSlowdownIsFound runs the regression gate on real builds of raftkv. A build that delays each
+// response by 3% of its latency must fail it, and an identical build must pass.
 //
 // The limit is low for a shared machine. If the two trials of a repetition differ with a standard
 // deviation of 5%, the default of 140 repetitions leaves about one gate in ten inconclusive for an
