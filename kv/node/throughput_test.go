@@ -280,7 +280,8 @@ func diskBandwidthCases() []arithmeticCase {
 
 // snapshotShareCases check how much of a disk's bandwidth the snapshots leave to the puts.
 func snapshotShareCases() []arithmeticCase {
-	const size, keys, valuesPerSecond = 512 << 10, 8, 20
+	// A snapshot can start one batch of puts late, so the store needs many more keys than there are clients.
+	const size, keys, valuesPerSecond = 256 << 10, 32, 80
 	put := putOp(size)
 	overwrite := flow{clients: 2, op: func(ctx context.Context, cl *client.Client, n uint64) error {
 		return put(ctx, cl, n%keys)
