@@ -10,8 +10,8 @@ const (
 )
 
 // shortlist divides the promising changes into the best of each role and the rest. It keeps their order.
-// A combination is always among the best, because it has beaten its parts. It is nobody's rival, or else it would lend
-// its gain to the setting that names it, and displace another.
+// Combinations are few, and always among the best. They are nobody's rivals, or else each would lend its gain to
+// the setting that names it, and displace another.
 func shortlist(promising []attempt) (best, rest []attempt) {
 	for _, a := range promising {
 		var rivals []attempt
