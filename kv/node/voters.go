@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"slices"
 	"time"
@@ -18,6 +19,12 @@ const (
 	// learnerRemovalDelay is how long a learner must be unreachable before it can be removed. By then
 	// its log is out of date, so little is lost.
 	learnerRemovalDelay = 10 * time.Minute
+
+	// changeTimeout limits an automatic change of the membership, which blocks all others while it waits.
+	changeTimeout = membershipCheckInterval / 4
+	// promotionTimeout replaces it for a learner that has nearly caught up. Under load, it takes several
+	// round trips to find out whether that learner keeps up.
+	promotionTimeout = 5 * time.Second
 )
 
 // reconcileVoters runs on the leader if join is set. It promotes learners that have caught up,
@@ -25,9 +32,12 @@ const (
 func (k *membershipKeeper) reconcileVoters(
 	ctx context.Context, hasDeparted func(address string, silence time.Duration) bool,
 ) error {
-	// A promotion waits for the learner to catch up, which must not block other changes for long.
-	ctx, cancel := context.WithTimeout(ctx, membershipCheckInterval/4)
-	defer cancel()
+	change := func(next replica.ChangeFunc, timeout time.Duration) error {
+		ctx, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		_, err := k.replica.ChangeMembership(ctx, next)
+		return err
+	}
 	status, err := k.replica.Status(ctx)
 	leaderSince := k.leaderSince.Load()
 	membership := k.replica.Membership()
@@ -35,8 +45,11 @@ func (k *membershipKeeper) reconcileVoters(
 	var unreachable []uint64
 	for _, peer := range status.Progress {
 		if peer.Learner && peer.RecentActive {
-			_, promoteErr := k.replica.ChangeMembership(ctx, replica.Promote(peer.ID))
-			err = cmp.Or(promoteErr, err)
+			if peer.NearlyCaughtUp {
+				err = cmp.Or(change(replica.Promote(peer.ID), promotionTimeout), err)
+			} else {
+				err = cmp.Or(err, fmt.Errorf("node %d has not caught up yet", peer.ID))
+			}
 			continue
 		}
 		if leaderSince == nil {
@@ -48,8 +61,7 @@ func (k *membershipKeeper) reconcileVoters(
 		switch {
 		case peer.Learner && hasDeparted(membership.Member(peer.ID).GetAddress(), silence):
 			k.log.Warn("removing a learner whose host no longer exists", "removed", peer.ID, "unreachable_for", silence)
-			_, removeErr := k.replica.ChangeMembership(ctx, replica.RemoveNode(peer.ID))
-			err = cmp.Or(removeErr, err)
+			err = cmp.Or(change(replica.RemoveNode(peer.ID), changeTimeout), err)
 		case !peer.Learner && silence > voterDemotionDelay:
 			unreachable = append(unreachable, peer.ID)
 		}
@@ -62,8 +74,7 @@ func (k *membershipKeeper) reconcileVoters(
 	}
 	k.log.Warn("demoting unreachable voters to learners until they return", "nodes", demoted)
 	remaining := slices.DeleteFunc(slices.Clone(voters), func(id uint64) bool { return slices.Contains(demoted, id) })
-	_, err = k.replica.ChangeMembership(ctx, replica.SetVoters(remaining, true))
-	return err
+	return change(replica.SetVoters(remaining, true), changeTimeout)
 }
 
 // votersToDemote returns the unreachable voters whose demotion lets the cluster tolerate more

@@ -64,7 +64,6 @@ type core struct {
 	acked         ackedIndexes
 	handover      handover
 	tickCommits   [2]uint64 // the commit index as of the last two ticks, newest first
-	catchUpTarget uint64    // see startCatchUpRound
 
 	receivedSnapshots []*kv.View // passed to Raft since the last Ready
 	onDrained         func()     // set by Drain; called once nothing is in flight
@@ -225,6 +224,9 @@ func (c *core) step(m *raftpb.Message) {
 	if err := c.rn.Step(m); err != nil {
 		c.counters.MessagesRejected++
 	}
+	if c.mayEndRound(m) {
+		c.advanceChange()
+	}
 }
 
 // Tick advances the logical clock by one tick.
@@ -253,10 +255,9 @@ func (c *core) Tick() {
 	c.checkProgress()
 
 	c.snapshots.tick()
-	c.tickRecoveries()
 	c.forgetCaughtUp()
+	c.tickRecoveries()
 	if c.ticks%uint64(c.cfg.ElectionTicks) == 0 {
-		c.startCatchUpRound()
 		c.flow.ageAcks()
 	}
 	c.maybeCompact() // a follower that catches up frees entries even if nothing is applied

@@ -15,13 +15,14 @@ import (
 
 // pendingChange is a membership change in progress. It goes through these steps:
 //
-//  1. The learners that will become voters catch up.
+//  1. The learners that will become voters catch up; see catchUpRounds.
 //  2. The leader proposes the change.
 //  3. Raft enters and leaves the joint configuration.
 //  4. A quorum learns that the change is committed; see proposeVoterBarrier.
 type pendingChange struct {
 	next      ChangeFunc
 	done      func(*kvv1.Membership, error)
+	rounds    catchUpRounds
 	term      uint64 // term in which the change was proposed, or 0 if it has not been yet
 	losesVote bool   // whether the proposed change takes this node's vote away
 }
@@ -82,7 +83,7 @@ func (c *core) ChangeMembership(next ChangeFunc, done func(*kvv1.Membership, err
 	default:
 		change := &pendingChange{next: next, done: done}
 		c.change = change
-		c.startCatchUpRound()
+		c.startRound()
 		c.advanceChange()
 		return change
 	}
@@ -125,7 +126,7 @@ func (c *core) advanceChange() {
 		}
 	case c.role != raft.StateLeader || change.isProposed():
 		return // the committed entries will reveal the outcome
-	case c.describeLaggingLearner(request) == "":
+	case c.advanceRounds(request):
 		if err := c.proposeChange(request); err != nil {
 			c.finishChange(err)
 		}
@@ -170,38 +171,6 @@ func (c *core) isChangeInEffect() bool {
 // isMembershipStable reports whether this leader is a voter, and the voters could elect a new
 // leader without it.
 func (c *core) isMembershipStable() bool { return !c.hasLostVote() && c.quorumKnowsVoters() }
-
-// maxCatchUpLag is how many entries a learner may be short of core.catchUpTarget when it is promoted to
-// a voter. A lag this small does not slow down the cluster.
-const maxCatchUpLag = 256
-
-// startCatchUpRound sets the index that a node has to reach within the next election timeout to count as
-// caught up (section 4.2.1 of Ongaro's dissertation). The last index itself would be out of reach under
-// load, because it is always a round trip's worth of entries ahead.
-func (c *core) startCatchUpRound() { c.catchUpTarget, _ = c.log.LastIndex() }
-
-// isCaughtUp reports whether a node is alive and has completed the current round.
-func (c *core) isCaughtUp(p Progress) bool {
-	return p.Replicating && p.RecentActive && p.Match+maxCatchUpLag >= c.catchUpTarget
-}
-
-// describeLaggingLearner describes a learner that has to catch up before request can promote it.
-// It returns "" if there is none.
-func (c *core) describeLaggingLearner(request *raftpb.ConfChangeV2) (description string) {
-	last, _ := c.log.LastIndex()
-	c.visitProgress(func(p Progress) {
-		promoted := slices.ContainsFunc(request.GetChanges(), func(s *raftpb.ConfChangeSingle) bool {
-			return s.GetType() == raftpb.ConfChangeAddNode && s.GetNodeId() == p.ID
-		})
-		if promoted && !c.isCaughtUp(p) {
-			description = fmt.Sprintf("node %d has not caught up: it is at index %d of %d", p.ID, p.Match, last)
-			if p.Problem != "" {
-				description += "; " + p.Problem
-			}
-		}
-	})
-	return description
-}
 
 // newProposal returns a MsgProp from this node with a single entry.
 func (c *core) newProposal(e *raftpb.Entry) *raftpb.Message {

@@ -34,6 +34,10 @@ type recoveryBackoff struct {
 
 func (r *recoveries) isBackingOff(id uint64) bool { return r.backoffs[id].retryTick > 0 }
 
+// isCaughtUp reports whether a follower has recovered. Under load, the last index is out of its reach, so
+// it has an election timeout to reach each sample of the applied index.
+func (c *core) isCaughtUp(p Progress) bool { return p.hasReached(c.recoveries.recentApplied) }
+
 // Abandoned is the result of AbandonRecoveries.
 type Abandoned struct {
 	// Released reports whether anything was given up.

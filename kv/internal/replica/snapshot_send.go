@@ -99,7 +99,7 @@ func (s *snapshotStorage) updateTransfers() {
 			s.transfers[id] = t
 		}
 
-		// isCaughtUp counts entries, and a few large ones may still exceed the usual hard limit.
+		// The follower may still lack the latest entries, which can exceed the usual hard limit.
 		isDone := t.view == nil && c.isCaughtUp(p) && c.logBytes() <= c.cfg.LogSize
 		isSilent := !isFollower || p.SilentTicks > window
 		isGone := isSilent && !t.sending && c.ticks-t.endedAt > window

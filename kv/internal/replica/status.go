@@ -58,12 +58,20 @@ type Progress struct {
 	Replicating bool
 	// RecentActive reports whether the leader has heard from the node within an election timeout.
 	RecentActive bool
+	// NearlyCaughtUp reports whether the node is replicating, and has all that the leader had applied one or
+	// two election timeouts ago.
+	NearlyCaughtUp bool
 	// PendingSnapshot is the index of the snapshot that is being sent to the node, or 0.
 	PendingSnapshot uint64
 	// SilentTicks is the number of ticks since the node's last message. It is 0 for the leader.
 	SilentTicks uint64
 	// Problem explains why the node may never catch up. It is normally empty.
 	Problem string
+}
+
+// hasReached reports whether the node is alive, is replicating, and has the log up to index.
+func (p Progress) hasReached(index uint64) bool {
+	return p.Replicating && p.RecentActive && p.Match >= index
 }
 
 // Counters counts events since the replica started. Each field is exported as a metric and
@@ -73,7 +81,7 @@ type Counters struct {
 	LeadersSuspected   uint64 `counter:"leaders_suspected" usage:"times the leader's connections ended and a new one was refused"`
 	Commands           uint64 `counter:"commands_proposed" usage:"commands accepted for proposal"`
 	CommandsApplied    uint64 `counter:"commands_applied" usage:"commands from the log that this node has applied to its store"`
-	Proposals          uint64 `counter:"proposals" usage:"MsgProp messages passed to Raft"`
+	Proposals          uint64 `counter:"proposals" usage:"proposals passed to Raft"`
 	Entries            uint64 `counter:"entries_proposed" usage:"log entries proposed"`
 	ChunkEntries       uint64 `counter:"chunk_entries_proposed" usage:"log entries proposed that hold a chunk of a large command"`
 	Reads              uint64 `counter:"reads" usage:"linearizable reads accepted; all gets in one batch count as one read"`
@@ -127,6 +135,7 @@ func (c *core) visitProgress(f func(Progress)) {
 		if tracked.State == tracker.StateSnapshot {
 			p.PendingSnapshot = tracked.PendingSnapshot
 		}
+		p.NearlyCaughtUp = p.hasReached(c.recoveries.earlierApplied)
 		p.Problem = c.compactedPast[id]
 		f(p)
 	})
