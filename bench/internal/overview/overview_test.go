@@ -272,7 +272,7 @@ func simulateAppendSizes(t *testing.T) *results.Run {
 	putsPerFsync := func(config map[string]string) float64 {
 		entries := param.AppendSize.In(config).Mean() / entrySize
 		if param.InflightMessages.In(config) == pipelined {
-			return max(entries, 87)
+			return 128
 		}
 		return entries
 	}

@@ -52,7 +52,7 @@ func TestSummaryFollowsTheAdvice(t *testing.T) {
 		{BatchingID, simulateBatching(t, map[string]float64{"linger": 15e3}), `Trade-off: .*64 clients.*2 clients`},
 		{
 			AppendSizeID, simulateAppendSizes(t),
-			`pipeline the appends\. From 128 entries to 1, throughput falls by 3\d%, or by 99% without pipelining ` +
+			`pipeline the appends\. From 128 entries to 1, throughput falls by at most \d%, or by 99% without pipelining ` +
 				`\(simulated\)\.`,
 		},
 		{ChunkingID, simulateChunking(t), `Keep chunking=fragment\. Unsplit appends can stall .* \(simulated\)\.`},

@@ -10,6 +10,7 @@ import (
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/encoding/protowire"
 
 	"raftlab/kv"
 )
@@ -219,10 +220,15 @@ func (c *core) addPending() *pendingEntry {
 
 // stepProposal passes entries to Raft, for each of which addPending has been called. If Raft drops
 // them, it undoes those calls and returns false.
+//
+// Raft sends only one append for each MsgProp. Entries that don't fit would wait for a response, even if more
+// appends may be in flight (pitfall 31), so each append gets a MsgProp of its own.
 func (c *core) stepProposal(entries []*raftpb.Entry) bool {
 	var err error // is the same for all parts, because it depends only on Raft's role
-	for part := range slices.Chunk(entries, c.cfg.maxAppendCount()) {
-		err = c.rn.Step(&raftpb.Message{Type: raftpb.MsgProp.Enum(), From: new(c.cfg.ID), Entries: part})
+	for rest := entries; len(rest) > 0; {
+		n := c.entriesInNextAppend(rest)
+		err = c.rn.Step(&raftpb.Message{Type: raftpb.MsgProp.Enum(), From: new(c.cfg.ID), Entries: rest[:n]})
+		rest = rest[n:]
 	}
 	if errors.Is(err, raft.ErrProposalDropped) {
 		firstNew := len(c.pending) - len(entries)
@@ -240,6 +246,24 @@ func (c *core) stepProposal(entries []*raftpb.Entry) bool {
 	c.counters.Proposals++
 	c.counters.Entries += uint64(len(entries))
 	return true
+}
+
+// entriesInNextAppend returns how many of the leading entries of a proposal fit into one append, which is
+// at least one. Raft counts their encoded size, including the term and the index that it is yet to assign.
+func (c *core) entriesInNextAppend(entries []*raftpb.Entry) int {
+	const tagBytes = 3                                     // of the term, the index and the data
+	lastIndex := c.flow.lastIndex + uint64(len(c.pending)) // an estimate, of which only the length matters
+	overhead := tagBytes + protowire.SizeVarint(c.term) + protowire.SizeVarint(lastIndex)
+
+	entries = entries[:min(len(entries), c.cfg.maxAppendCount())]
+	var size uint64
+	for i, e := range entries {
+		size += uint64(overhead + protowire.SizeBytes(len(e.GetData())))
+		if size > c.cfg.AppendSize {
+			return max(1, i)
+		}
+	}
+	return len(entries)
 }
 
 // recordProposed counts the writes of a proposed entry as pending, and adds them to the metrics.

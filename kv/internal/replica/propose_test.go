@@ -2,10 +2,12 @@ package replica
 
 import (
 	"bytes"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
 
 	"raftlab/kv"
 )
@@ -50,5 +52,27 @@ func TestEncodedWriteIsOnlyBorrowed(t *testing.T) {
 		got, err := read(r, "k")
 		require.NoError(t, err)
 		assert.True(t, got == string(value), "the value changed on node %d", r.cfg.ID)
+	}
+}
+
+// All of a proposal leaves at once, in appends that are as full as Raft would make them (pitfall 31).
+func TestProposalIsSentWithoutWaiting(t *testing.T) {
+	const count = 4                                      // the appends that may be in flight
+	for valueSize := 100; valueSize < 150; valueSize++ { // from two entries per append to one
+		env := formedCluster(t, 3)
+		leader := env.nodes[0]
+		leader.core.cfg.PackSize = 0
+		write := newPut("k", make([]byte, valueSize), make(chanWaiter, count))
+		leader.core.Enqueue(slices.Repeat([]Write{write}, count), leader.time())
+		leader.advance()
+
+		sent := 0
+		for _, m := range env.inFlight {
+			if m.GetTo() == 2 && len(m.Entries) > 0 {
+				sent += len(m.Entries)
+				assert.Len(t, m.Entries, int(leader.core.cfg.AppendSize)/proto.Size(m.Entries[0]), "%d B", valueSize)
+			}
+		}
+		assert.Equal(t, count, sent, "%d B", valueSize)
 	}
 }
