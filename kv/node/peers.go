@@ -8,6 +8,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"raftlab/internal/timer"
 	"raftlab/kv/internal/replica"
 	"raftlab/kv/setting"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
@@ -87,31 +88,55 @@ func (h peerHandler) ReportRejected(err error) { h.fail(withoutStatus(err)) }
 // removed. Such a leader still needs responses, because it transfers leadership only once a quorum has
 // acknowledged the change (pitfall 23). It is safe for concurrent use.
 type peerSet struct {
-	mu            sync.Mutex
-	members       []transport.Peer
-	leader        uint64
-	removedLeader []transport.Peer // at most one
+	mu             sync.Mutex
+	members        []transport.Peer
+	leader         uint64
+	removedLeaders []transport.Peer // see Node.releaseRemovedLeader
 }
 
 func (s *peerSet) setMembers(t *transport.Transport, members []transport.Peer) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	isLeader := func(p transport.Peer) bool { return p.ID == s.leader }
+	isLeader := hasID(s.leader)
 	if i := slices.IndexFunc(s.members, isLeader); i >= 0 && !slices.ContainsFunc(members, isLeader) {
-		s.removedLeader = []transport.Peer{s.members[i]}
+		s.removedLeaders = append(s.removedLeaders, s.members[i])
 	}
 	s.members = members
-	t.SetPeers(slices.Concat(members, s.removedLeader))
+	t.SetPeers(slices.Concat(members, s.removedLeaders))
 }
 
-func (s *peerSet) setLeader(t *transport.Transport, leader uint64) {
+// setLeader returns the ID of the previous leader if that has been removed, and otherwise 0.
+func (s *peerSet) setLeader(leader uint64) (removed uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.removedLeader != nil && leader != s.leader {
-		s.removedLeader = nil
-		t.SetPeers(s.members)
+	if slices.ContainsFunc(s.removedLeaders, hasID(s.leader)) {
+		removed = s.leader
 	}
 	s.leader = leader
+	return removed
+}
+
+// dropRemovedLeader disconnects from a removed node, unless this node has come to follow it again.
+func (s *peerSet) dropRemovedLeader(t *transport.Transport, id uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if id != s.leader {
+		s.removedLeaders = slices.DeleteFunc(s.removedLeaders, hasID(id))
+		t.SetPeers(slices.Concat(s.members, s.removedLeaders))
+	}
+}
+
+func hasID(id uint64) func(transport.Peer) bool {
+	return func(p transport.Peer) bool { return p.ID == id }
+}
+
+// releaseRemovedLeader disconnects from a removed leader one election timeout after it has been replaced. Its
+// successor sends it nothing, so it holds its clients' writes until a response to one of its heartbeats tells
+// it the new term.
+func (n *Node) releaseRemovedLeader(id uint64) {
+	if timer.Sleep(n.ctx, n.cfg.electionTimeout()) == nil {
+		n.peers.dropRemovedLeader(n.transport, id)
+	}
 }
 
 // onMembershipChange is called by the replica for each new membership. It updates the transport's

@@ -14,6 +14,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -159,6 +160,12 @@ func (f *Forwarder) OtherLeader() *kvv1.NotLeader {
 		return nil
 	}
 	return leader
+}
+
+// isRemoved reports whether this node has been removed from its cluster. No new leader will contact it, so a
+// request would wait for one in vain.
+func (f *Forwarder) isRemoved() bool {
+	return slices.Contains(f.cfg.Cluster.Membership().GetRemovedIds(), f.cfg.NodeID)
 }
 
 // OtherMember returns the member with the given ID, or nil if there is none or it is this node.

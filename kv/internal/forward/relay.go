@@ -96,7 +96,7 @@ func (r *Relay) awaitElection(ctx context.Context) {
 	f := r.forwarder
 	lostAt, changed := f.leaderChanges()
 	wait := r.maxWait - time.Since(lostAt)
-	if wait > 0 && f.cfg.Cluster.LeaderHint().GetLeaderId() == 0 && !f.stopping.Load() {
+	if wait > 0 && f.cfg.Cluster.LeaderHint().GetLeaderId() == 0 && !f.stopping.Load() && !f.isRemoved() {
 		sleepUntilChange(ctx, wait, changed)
 	}
 }

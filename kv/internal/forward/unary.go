@@ -45,7 +45,7 @@ func (f *Forwarder) ToLeader(ctx context.Context, call Call, maxWait time.Durati
 	for {
 		_, changed := f.leaderChanges()
 		err := f.tryLeader(ctx, call)
-		if !isNotLeaderRejection(err) || time.Now().After(retryUntil) {
+		if !isNotLeaderRejection(err) || time.Now().After(retryUntil) || f.isRemoved() {
 			return err
 		}
 		if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < 2*retryInterval {
