@@ -138,9 +138,11 @@ func testOperatingGuide(t *testing.T, image string) {
 		apply     = "kubectl apply -f raftkv.yaml"
 		status    = "kubectl exec raftkv-1 -- /raftkv cluster status"
 		clusterID = status + " | awk '/^cluster/ {print $2}'"
+
+		waitForHealth = "until " + status + " >/dev/null 2>&1; do sleep 1; done"
 	)
 	waitForVoters := func(voters int) {
-		for strings.Count(shell(status), "  voter  ") != voters {
+		for strings.Count(shell(status+" || true"), "  voter  ") != voters {
 			time.Sleep(time.Second)
 		}
 	}
@@ -150,7 +152,7 @@ func testOperatingGuide(t *testing.T, image string) {
 	shell(beforeApply + "sed -i.bak 's/cpu: 500m/cpu: 100m/' raftkv.yaml") // so that five pods fit on a small host
 	shell("sed 's,image: .*,image: localhost:1/none:1,' raftkv.yaml | kubectl apply -f -")
 	kubectl(t, "wait", "--for=create", "pod/raftkv-3", "--timeout=60s")
-	shell(apply + afterApply)
+	shell(apply + strings.Replace(afterApply, status, waitForHealth, 1))
 	shell("kubectl exec raftkv-2 -- /raftkv put greeting hello --exactly-once --timeout 1m")
 	originalID := shell(clusterID)
 
@@ -160,7 +162,7 @@ func testOperatingGuide(t *testing.T, image string) {
 		shell(apply)
 		assert.Equal(t, "hello", shell("kubectl exec raftkv-1 -- /raftkv get greeting --read follower"))
 		assert.Equal(t, originalID, shell(clusterID))
-		members := shell(status)
+		members := shell(waitForHealth + "; " + status)
 		assert.Equal(t, 3, strings.Count(members, "  voter  "), members)
 		assert.NotContains(t, members, "  learner  ")
 	}

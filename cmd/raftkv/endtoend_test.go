@@ -7,6 +7,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"raftlab/internal/testutil"
 )
 
 // The command line creates a cluster with three voters from nodes in this process. It then
@@ -64,7 +66,10 @@ func TestEndToEnd(t *testing.T) {
 	assertContains(do(exitOK, all, "cluster", "transfer-leadership", "--to", "2"), "node 2 is the leader in term ")
 	assertContains(do(exitOK, addr[1], "put", "after", "1"), "version 1,")
 	for _, a := range addr[1:] {
-		assertContains(do(exitOK, a, "cluster", "status"), "  0 entries behind")
+		testutil.Eventually(t, "the new leader has heard from all voters", func() bool {
+			got := raftkv(t.Context(), "", "cluster", "status", "--endpoints", a)
+			return got.code == exitOK && strings.Contains(got.stdout, "  0 entries behind")
+		})
 	}
 
 	assertContains(do(exitOK, all, "cluster", "remove-node", "--id", "3"), "node 3 removed: voters 1,2;")

@@ -30,6 +30,7 @@ const (
 	causePeerInactive      cause = "unreachable from the leader"
 	causePeerWaits         cause = "waits for its disk instead of responding"
 	causePeerStalled       cause = "replication is stalled"
+	causeNeedsSnapshot     cause = "waits for a snapshot"
 )
 
 // problem is something that is wrong with a node.

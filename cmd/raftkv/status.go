@@ -32,6 +32,8 @@ func statusCommand(opts *globalOptions) *cobra.Command {
 		Long: "Show the leader, the replication lag of each member, and any problems with advice on how to fix " +
 			"them. These include each broken link between running voters. " +
 			"For nodes with a WAL, also show the fsync latency, as the median of the last five fsyncs.\n\n" +
+			"Without --watch, the exit code is 1 if there is no leader, or if a voter is unreachable or cannot " +
+			"replicate. Learners and lag alone do not count.\n\n" +
 			"With -o json, print the full status of the first endpoint that knows a leader: its progress and that " +
 			"of its peers, its settings and metrics, and the latency of each stage of a write. " +
 			`The field "problems" lists the problems of the whole cluster.`,
@@ -55,10 +57,13 @@ func statusCommand(opts *globalOptions) *cobra.Command {
 				return err
 			}
 			best, running, problems := s.collectStatuses(ctx, st)
+			all := slices.Concat(problems, peerProblems(best, running))
 			if opts.json() {
-				return printStatusJSON(s.cmd.OutOrStdout(), st, append(problems, peerProblems(best, running)...))
+				err = printStatusJSON(s.cmd.OutOrStdout(), st, all)
+			} else {
+				err = printStatus(s.cmd.OutOrStdout(), best, running, problems)
 			}
-			return printStatus(s.cmd.OutOrStdout(), best, running, problems)
+			return cmp.Or(err, checkHealth(best, running, all))
 		}),
 	}
 	cmd.Flags().BoolVar(&watch, "watch", false, "print each change until interrupted")
