@@ -518,7 +518,7 @@ func TestPrintStatus(t *testing.T) {
 			"  node 1  voter    10.0.0.1:21001  leader\n" +
 			"  node 2  voter    10.0.0.2:21001  0 entries behind  fsync 0.41 ms\n" +
 			"  node 3  voter    10.0.0.3:21001  1 entry behind    fsync 80.30 ms\n" +
-			"  node 4  learner  10.0.0.4:21001  120023 entries behind\n" +
+			"  node 4  learner  10.0.0.4:21001  unreachable\n" +
 			"! node 1: rejects all writes except deletes, because memory is full\n" +
 			"! node 1: rejects some calls, because requests and responses in flight exceed their share of memory-limit: " +
 			"make fewer calls at a time, check that clients read their responses, or raise memory-limit\n" +
@@ -546,6 +546,20 @@ func TestPrintStatus(t *testing.T) {
 		require.NoError(t, printStatus(&got, test.st, running, nodeProblems(test.st)))
 		assert.Equal(t, test.want, got.String())
 	}
+}
+
+// Node 2 has only just been killed, whereas node 3 is unreachable only from this host.
+func TestStatusRowOfUnreachableNode(t *testing.T) {
+	leader := &clusterv1.StatusResponse{
+		NodeId: 1, LeaderId: 1, LogLastIndex: 13,
+		Membership: &kvv1.Membership{Nodes: []*kvv1.Member{{Id: 2, Address: "b:1"}, {Id: 3, Address: "c:1"}}},
+		Progress:   []*clusterv1.PeerProgress{{Id: 2, RecentActive: true}, {Id: 3, RecentActive: true}},
+		Transport:  []*clusterv1.PeerTransport{{Id: 2, Counters: map[string]uint64{"link_broken": 1}}},
+	}
+	var got bytes.Buffer
+	require.NoError(t, printStatus(&got, leader, statuses{1: leader}, nil))
+	assert.Contains(t, got.String(), "b:1  unreachable\n")
+	assert.Contains(t, got.String(), "c:1  13 entries behind\n")
 }
 
 // status tries the endpoints until one responds.

@@ -178,7 +178,9 @@ func printStatus(w io.Writer, st *clusterv1.StatusResponse, running statuses, pr
 			role = "voter"
 		}
 		state := "leader"
-		if m.GetId() != st.GetLeaderId() {
+		if running[m.GetId()] == nil && hasLostContact(st, m.GetId()) {
+			state = "unreachable"
+		} else if m.GetId() != st.GetLeaderId() {
 			state = formatLag(st.GetLogLastIndex(), progress[m.GetId()])
 		}
 		if fsync := running[m.GetId()].GetCounters()["wal_recent_fsync_nanos"]; fsync > 0 {
@@ -220,6 +222,16 @@ func allVoters(st *clusterv1.StatusResponse) []uint64 {
 	voters := slices.Concat(st.GetMembership().GetVoters(), st.GetMembership().GetVotersOutgoing())
 	slices.Sort(voters)
 	return slices.Compact(voters)
+}
+
+// hasLostContact reports whether the node that st is from cannot reach a peer. If only this host can't,
+// as with a forwarded port, the peer's lag is still current.
+func hasLostContact(st *clusterv1.StatusResponse, id uint64) bool {
+	progress := progressByID(st)[id]
+	isSilent := progress != nil && !progress.GetRecentActive()
+	return isSilent || slices.ContainsFunc(st.GetTransport(), func(peer *clusterv1.PeerTransport) bool {
+		return peer.GetId() == id && peer.GetCounters()["link_broken"] != 0
+	})
 }
 
 // formatLag says how far a follower is behind the leader's last index. progress may be nil.
