@@ -61,3 +61,10 @@ func TestFailedStartQuotesTheLog(t *testing.T) {
 	assert.EqualError(t, err, "sh exited before it listened on "+addr+": giving up (exit status 3); "+
 		"the server's log ends with: unknown flag | giving up")
 }
+
+// The last line that a killed process has logged is not the reason for its exit.
+func TestExitErrorAfterSIGKILL(t *testing.T) {
+	_, err := cluster.StartProcess(t.Context(), "sh", "-c", "echo unrelated >&2; kill -9 $$")
+	assert.EqualError(t, err,
+		"sh exited before it was ready: signal: killed (SIGKILL, as from kill -9 or the kernel's OOM killer)")
+}
