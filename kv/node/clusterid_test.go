@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"strings"
 	"sync"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -225,6 +227,28 @@ func TestDataDirStaysInItsCluster(t *testing.T) {
 	described, err := n.cluster.Describe(testutil.Context(t), &clusterv1.DescribeRequest{})
 	require.NoError(t, err)
 	assert.EqualValues(t, 7, described.GetClusterId())
+}
+
+// A learner that restarts before its first snapshot has a cluster ID and a term, and has lost nothing.
+func TestLostLogWarning(t *testing.T) {
+	for _, hasTerm := range []bool{false, true} {
+		dir := t.TempDir()
+		disk, err := storage.Open(storage.Options{Dir: dir, Node: 1})
+		require.NoError(t, err)
+		require.NoError(t, disk.SetClusterID(7))
+		if hasTerm {
+			require.NoError(t, disk.Write([]*raftpb.Message{{Type: raftpb.MsgStorageAppend.Enum(), Term: new(uint64(2))}}))
+		}
+		require.NoError(t, disk.Close())
+
+		var logged strings.Builder
+		o := Options{Config: testConfig(1), Logger: slog.New(slog.NewTextHandler(&logged, nil))}
+		withWAL(dir, 64<<20)(&o)
+		n, err := New(o)
+		require.NoError(t, err)
+		stopNode(t, n)
+		assert.Equal(t, !hasTerm, strings.Contains(logged.String(), "has lost its log"), logged.String())
+	}
 }
 
 // Clients bind themselves to the ID that Describe returns, so it must survive a crash. Until it would,

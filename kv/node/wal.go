@@ -62,7 +62,9 @@ func (n *Node) recoverState(opts *Options) (*storage.Memory, error) {
 	lastIndex, _ := raftLog.LastIndex()
 	n.log.Info("recovered", "data_dir", n.cfg.DataDir, "snapshot_index", snapshotIndex,
 		"first_index", firstIndex, "last_index", lastIndex, "log_bytes", raftLog.Bytes())
-	if lastIndex == 0 && n.disk.ClusterID() != 0 {
+	// A new member has no entries until its first snapshot arrives, but it has saved its leader's term.
+	hardState, _, _ := raftLog.InitialState()
+	if lastIndex == 0 && hardState.GetTerm() == 0 && n.disk.ClusterID() != 0 {
 		n.log.Warn("the data directory has lost its log; if no node still has the data, delete all data directories",
 			"data_dir", n.cfg.DataDir, "cluster", fmt.Sprintf("%016x", n.disk.ClusterID()))
 	}
