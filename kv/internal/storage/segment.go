@@ -38,14 +38,19 @@ func (w *wal) current() *segment { return &w.segments[len(w.segments)-1] }
 
 // rotateIfFull starts a new segment if the current one has reached its size limit.
 func (w *wal) rotateIfFull() error {
-	seg := w.current()
 	limit := w.segmentSize
 	if w.lowSpace {
 		limit /= lowSpaceSegmentDivisor
 	}
-	if seg.size+int64(len(w.buf)) < limit {
+	if w.current().size+int64(len(w.buf)) < limit {
 		return nil
 	}
+	return w.rotate()
+}
+
+// rotate syncs the current segment and starts a new one.
+func (w *wal) rotate() error {
+	seg := w.current()
 	if err := w.sync(); err != nil {
 		return err
 	}

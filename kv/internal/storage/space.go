@@ -98,6 +98,56 @@ func (d *Disk) checkSpaceLocked() {
 	}
 }
 
+// MakeRoom returns how many more bytes must be free to write a snapshot of the given size, or 0 if it
+// fits. If necessary, it first removes the spare segments and all segments that the latest snapshot
+// covers, unless a write is in flight. It reserves nothing. It is safe for concurrent use.
+func (d *Disk) MakeRoom(size int64) (missing int64) {
+	if d.missingSpace(size) > 0 && d.writeMu.TryLock() {
+		defer d.writeMu.Unlock()
+		if err := d.shrinkWALLocked(); err != nil {
+			d.opts.Logger.Warn("failed to reclaim disk space", "dir", d.opts.Dir, "error", err)
+		}
+	}
+	return d.missingSpace(size)
+}
+
+// missingSpace applies the rule of snapshotWriter.writeBlock to a whole snapshot. Partially written
+// snapshots count as free, as in [Space].
+func (d *Disk) missingSpace(size int64) int64 {
+	free, err := d.freeIncludingBallast()
+	if err != nil {
+		return 0 // measureSpaceLocked logs this
+	}
+	if size > ballastSize {
+		size += min(snapshotHeadroom, math.MaxInt64-size)
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return max(0, size-min(size, free)-d.partialSnapshotBytes)
+}
+
+// shrinkWALLocked removes the spares and the segments that the latest snapshot covers, including the
+// current one. The caller must hold d.writeMu.
+func (d *Disk) shrinkWALLocked() error {
+	d.retireLocked(math.MaxUint64)
+	if err := d.reclaim(0); err != nil {
+		return err
+	}
+
+	maxIndex := d.wal.current().maxIndex
+	isCovered := maxIndex > 0 && maxIndex <= d.latestSnapshot().index
+	mayStall := d.missingSpace(ballastSize) > 0
+	if !isCovered || mayStall {
+		return nil
+	}
+	if err := d.wal.rotate(); err != nil {
+		return d.fail(err)
+	}
+	d.stalled.Store(false)
+	d.retireLocked(math.MaxUint64)
+	return d.reclaim(0)
+}
+
 // measureSpaceLocked updates the result of [Disk.Space]. The caller must hold d.writeMu.
 func (d *Disk) measureSpaceLocked() {
 	free, err := d.freeIncludingBallast()

@@ -92,6 +92,31 @@ func TestLowSpaceRemovesSpares(t *testing.T) {
 	requireLog(t, open(t, f.opts), 8, 9, 1, 1, 8)
 }
 
+// MakeRoom removes every segment that the snapshot covers, but no later entry, and not the hard state.
+func TestMakeRoom(t *testing.T) {
+	const capacity, last = 100 << 20, 9
+	for _, saved := range []uint64{last - 1, last} {
+		f := newTestDir(t)
+		f.fs.SetCapacity(capacity)
+		d := open(t, f.opts)
+		write(t, d, appendMessage(1, last, 1, 1, 1, last))
+		saveSnapshot(t, d, saved, 1, "x")
+		require.Zero(t, d.MakeRoom(capacity/2))
+		before, err := f.fs.Free("")
+		require.NoError(t, err)
+
+		missing := d.MakeRoom(capacity)
+		after, err := f.fs.Free("")
+		require.NoError(t, err)
+		assert.Equal(t, saved == last, after > before, "whether the current segment was removed")
+		assert.Zero(t, d.MakeRoom(capacity-missing))
+		assert.EqualValues(t, 1, d.MakeRoom(capacity-missing+1))
+
+		f.opts.FS = f.fs.Crash(0, nil)
+		requireLog(t, open(t, f.opts), saved+1, last, 1, 1, last)
+	}
+}
+
 // The reserve follows the state machine between two measurements, and ignores what the WAL has overwritten.
 func TestReserveCoversTheNextSnapshot(t *testing.T) {
 	f := newTestDir(t)
