@@ -72,6 +72,10 @@ func (p *peer) send(m *pb.Message) {
 		p.snapshots.start(m, lost)
 	case lost:
 	case m.GetType() == pb.MsgApp:
+		// The peer may have caught up under another leader. If not, the next transfer fails again.
+		if p.counters.snapshotProblem.Load() != nil {
+			p.counters.snapshotProblem.Store(nil)
+		}
 		p.lanes[len(p.lanes)-1].enqueue(m)
 	default:
 		p.lanes[0].enqueue(m)
