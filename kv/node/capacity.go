@@ -3,15 +3,20 @@ package node
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"go.etcd.io/raft/v3/raftpb"
+
+	"raftlab/kv"
 	"raftlab/kv/internal/memlimit"
 	"raftlab/kv/internal/replica"
 	"raftlab/kv/internal/storage"
@@ -38,6 +43,7 @@ type capacityMonitor struct {
 	memory  *memlimit.Guard
 	disk    *storage.Disk // nil unless storage=wal
 	dataDir string
+	store   *kv.Store
 	member  *localMember
 	replica *replica.Replica
 	dialer  *nodeDialer
@@ -69,7 +75,6 @@ func (c *capacityMonitor) check(inFlightBytes int64) error {
 func checkDisk(dir string, space storage.Space, stalled bool, inFlightBytes int64) error {
 	if space.Free-inFlightBytes < space.Reserve() {
 		// Rounding up keeps the total above the free space.
-		toMiB := func(bytes int64) int64 { return (bytes + 1<<20 - 1) >> 20 }
 		snapshot, deletes, writes := toMiB(space.NextSnapshot), toMiB(space.Margin), toMiB(inFlightBytes+space.Unapplied)
 		return fmt.Errorf("the disk is %w: %s has %d MiB free, but %d MiB is reserved (%d MiB for the next snapshot, "+
 			"%d MiB for deletes, and %d MiB for writes that have not been applied yet): delete keys or add disk space",
@@ -80,6 +85,41 @@ func checkDisk(dir string, space storage.Space, stalled bool, inFlightBytes int6
 			"check the file system's quotas and free inodes", replica.ErrFull, dir, space.Free>>20)
 	}
 	return nil
+}
+
+// toMiB converts bytes to MiB, rounding up.
+func toMiB(bytes int64) int64 { return (bytes + 1<<20 - 1) >> 20 }
+
+var errMakingRoom = errors.New("the node is truncating its WAL to make room for the snapshot: " +
+	"if this lasts, check its disk")
+
+// admitSnapshot makes room on the disk for the snapshot that a MsgSnap offers, and returns an error until
+// it fits. The leader shows that error in its status, and repeats the offer.
+//
+// The reserve covers only this node's own store, which the leader's may have outgrown. The WAL can't
+// simply be deleted, because it holds acknowledged entries and the transfer may never finish. So the node
+// replaces it with a snapshot of its own.
+func (c *capacityMonitor) admitSnapshot(m *raftpb.Message) error {
+	if c.disk == nil {
+		return nil
+	}
+	size, isKnown := replica.AnnouncedSize(m)
+	if !isKnown {
+		size = math.MaxInt64 // make as much room as possible, and then try
+	}
+	hasUnsaved := c.replica.HasUnsavedEntries() // first, so that MakeRoom sees a snapshot that was just saved
+	missing := c.disk.MakeRoom(size)
+	switch {
+	case missing == 0:
+		return nil
+	case hasUnsaved && c.disk.MakeRoom(c.store.Size()) == 0:
+		c.replica.SaveSnapshot()
+		return errMakingRoom
+	case !isKnown:
+		return nil
+	}
+	return fmt.Errorf("the disk is %w: %s needs another %d MiB for the leader's snapshot of %d MiB: "+
+		"add disk space or delete keys", replica.ErrFull, c.dataDir, toMiB(missing), toMiB(size))
 }
 
 // watchMemory responds to memory pressure until ctx is done.

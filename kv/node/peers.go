@@ -20,6 +20,8 @@ type peerHandler struct {
 	member  *localMember
 	replica *replica.Replica
 	fail    func(error) // stops the node
+
+	admitSnapshot func(*raftpb.Message) error // see capacityMonitor.admitSnapshot
 }
 
 var _ transport.Handler = peerHandler{}
@@ -73,6 +75,12 @@ func (h peerHandler) AcceptSnapshot(clusterID uint64, m *raftpb.Message) (transp
 	sink, err := h.replica.AcceptSnapshot(m)
 	if err != nil {
 		return nil, err // avoid a non-nil interface that holds a nil pointer
+	}
+	if sink.Needed() {
+		if err := h.admitSnapshot(m); err != nil {
+			sink.Abort()
+			return nil, err
+		}
 	}
 	return sink, nil
 }

@@ -25,6 +25,8 @@ type snapshotStorage struct {
 	// view is the snapshot for the next transfer, or nil. Unlike the view of a transfer, it may be
 	// older than the log's start; see isViewUsable.
 	view *kv.View
+	// encodedSize is kv.Store.Size as of the latest view.
+	encodedSize int64
 	// viewSize is the size of a log that has one entry for each item of view, as in core.logBytes.
 	viewSize      uint64
 	viewTicks     int  // the age of view
@@ -115,6 +117,7 @@ func (c *core) ViewTaken(view *kv.View, size int64) {
 		return
 	}
 	s.view = view
+	s.encodedSize = size
 	s.viewSize = uint64(size) + entryMemoryOverhead*view.State().Keys
 	s.viewTicks = 0
 	s.viewOffered = false

@@ -76,6 +76,12 @@ func (r *Replica) SaveSnapshot() bool {
 	return true
 }
 
+// HasUnsavedEntries reports whether the latest saved snapshot lacks entries that have been applied or
+// are being replayed, so that another would release more of the WAL. It is safe for concurrent use.
+func (r *Replica) HasUnsavedEntries() bool {
+	return max(r.applied.Load(), r.saved.recoveredCommit) > r.saved.index.Load()
+}
+
 // saveInBackground saves the current state while the store keeps applying entries. Stopping the
 // replica aborts the save, which loses nothing, because the WAL still has all entries.
 func (r *Replica) saveInBackground() {

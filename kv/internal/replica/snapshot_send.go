@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"encoding/binary"
+
 	"go.etcd.io/raft/v3/raftpb"
 
 	"raftlab/kv"
@@ -48,6 +50,17 @@ func (s *snapshotStorage) startTransfer(m *raftpb.Message) {
 	s.transfers[m.GetTo()] = t
 	s.viewOffered = true
 	m.Snapshot = &raftpb.Snapshot{Metadata: MetadataOf(t.view)}
+	// A follower that starts from the beginning gets the latest view, which deletes may have made smaller
+	// than t.view; see releaseIfSuperseded.
+	m.Context = binary.AppendVarint(nil, s.encodedSize)
+}
+
+// AnnouncedSize returns the size in bytes of the snapshot that the recipient of a MsgSnap needs room
+// for. It travels in the message's context, which Raft does not use. Releases up to 0.8.0 ignore it and
+// send none, in which case ok is false.
+func AnnouncedSize(m *raftpb.Message) (size int64, ok bool) {
+	size, _ = binary.Varint(m.GetContext())
+	return size, size > 0
 }
 
 // releaseIfSuperseded releases a snapshot that was offered again only so that the follower could
