@@ -10,8 +10,9 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// The leader applies an entry once a quorum has acknowledged it and it is in the leader's own WAL.
-// It divides the time until then by following the node whose acknowledgment came last:
+// The leader applies an entry once a quorum has acknowledged it and it is in the leader's own log, which
+// takes a write to its WAL unless the append is early (see earlyApply). It divides the time until then by
+// following the node that came last:
 //
 //   - Flow control lasts until the entry is first released to that node. Pacing can hold it back, and
 //     so can Raft, while it probes the node or has too many messages or bytes in flight to it.
@@ -80,6 +81,7 @@ func isAcknowledgment(m *raftpb.Message) bool {
 type ackedIndexes struct {
 	byNode map[uint64]uint64
 	quorum uint64 // the highest index that a quorum has acknowledged
+	stored uint64 // the highest index in the leader's own log
 
 	untimed []followerAck // have arrived since the core was last told the time
 }
@@ -112,8 +114,7 @@ func (c *core) recordRelease(to, after, last uint64) {
 	}
 }
 
-// recordAcknowledgment lets m decide for the entries for which it completes the quorum, and for all
-// that it acknowledges if it is the leader's own. For each entry, the later call prevails.
+// recordAcknowledgment lets m decide for the entries for which it completes the quorum.
 func (c *core) recordAcknowledgment(m *raftpb.Message) {
 	if c.role != raft.StateLeader || m.GetTerm() != c.term || !isAcknowledgment(m) {
 		return
@@ -129,14 +130,22 @@ func (c *core) recordAcknowledgment(m *raftpb.Message) {
 	a.byNode[m.GetFrom()] = m.GetIndex()
 
 	if m.GetFrom() == c.cfg.ID {
-		c.decide(m, previous, m.GetIndex())
+		c.recordStored(m.GetIndex(), diskWaitOf(m))
 	} else if wait := diskWaitOf(m); wait > 0 {
 		a.untimed = append(a.untimed, followerAck{after: previous, last: m.GetIndex(), diskWait: wait})
 	}
 	quorum := min(a.majority(c.membership.GetVoters()), a.majority(c.membership.GetVotersOutgoing()))
 	if quorum > a.quorum {
-		c.decide(m, a.quorum, quorum)
+		c.decide(m.GetFrom(), diskWaitOf(m), a.quorum, quorum)
 		a.quorum = quorum
+	}
+}
+
+// recordStored lets the leader decide for the entries up to index that are new in its log.
+func (c *core) recordStored(index uint64, diskWait time.Duration) {
+	if a := &c.acked; index > a.stored {
+		c.decide(c.cfg.ID, diskWait, a.stored, index)
+		a.stored = index
 	}
 }
 
@@ -151,16 +160,17 @@ func (c *core) recordRoundTrips() {
 	c.acked.untimed = c.acked.untimed[:0]
 }
 
-// decide makes m the deciding acknowledgment of the entries in (after, last].
-func (c *core) decide(m *raftpb.Message, after, last uint64) {
-	isLocal := m.GetFrom() == c.cfg.ID && !c.needsFollowers()
-	precedesSend := m.GetFrom() == c.cfg.ID && c.cfg.Loop.isSerial && !isLocal
+// decide makes a node and its wait decide for the entries in (after, last]. For each entry, the last call
+// prevails.
+func (c *core) decide(node uint64, diskWait time.Duration, after, last uint64) {
+	isLocal := node == c.cfg.ID && !c.needsFollowers()
+	precedesSend := node == c.cfg.ID && c.cfg.Loop.isSerial && !isLocal
 	for _, p := range c.pendingBetween(after, last) {
 		if precedesSend {
-			p.syncBeforeSend = diskWaitOf(m)
+			p.syncBeforeSend = diskWait
 		}
-		p.decidedBy = m.GetFrom()
-		p.diskWait = diskWaitOf(m)
+		p.decidedBy = node
+		p.diskWait = diskWait
 		p.isLocal = isLocal
 	}
 }

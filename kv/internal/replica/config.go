@@ -66,7 +66,7 @@ type Config struct {
 	// LogEntries is the number of applied entries to retain in memory for slow followers.
 	LogEntries uint64
 	// LogSize is the size above which the in-memory log is compacted. It is a soft limit; see
-	// core.maybeCompact.
+	// core.maybeCompact. It also limits how far the log can be ahead of the WAL; see earlyApply.
 	LogSize uint64
 	// SnapshotResumeWindow is how long a failed snapshot transfer can be resumed. The log retains
 	// the entries after a snapshot for that long if its recipient falls silent before it has caught up.
@@ -77,8 +77,9 @@ type Config struct {
 	// AdmissionBytes limits the total size of the writes in flight.
 	AdmissionBytes int64
 	// CheckCapacity, if not nil, is called before admitting commands that store data, with the
-	// total size of these and all other commands in flight. It returns ErrFull to reject them, and
-	// must be safe for concurrent use. Entries replicated by another leader are always accepted.
+	// total size of these and all other commands that are in flight or wait for the WAL. It returns ErrFull
+	// to reject them, and must be safe for concurrent use. Entries replicated by another leader are always
+	// accepted.
 	CheckCapacity func(bytes int64) error
 	// Memory reports on the node's memory. If it is nil, memory is unlimited.
 	Memory Memory

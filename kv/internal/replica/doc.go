@@ -18,7 +18,7 @@
 // Another goroutine is started on demand to save a view of the store to disk (snapshot_save.go).
 //
 // By default the core goes on while the WAL is busy. A [LoopPolicy] can make it wait, as other Raft
-// implementations do.
+// implementations do, or let a leader apply entries before its own WAL has them (earlyapply.go).
 //
 // # Writes
 //

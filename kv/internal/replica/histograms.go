@@ -12,7 +12,7 @@ import (
 // field is exported as a metric and documented by its usage tag.
 //
 // On the leader, the queue, commit, apply and respond stages record one sample per command and add
-// up to the total latency. The append stage is the part of commit spent on the leader's own log.
+// up to the total latency. The append stage is the leader's own write, which overlaps the commit stage.
 // The flow control, replication and disk stages divide the commit stage, unless the deciding
 // acknowledgment does not say how; see splitCommit. For a paced write, the commit stage begins with
 // its arrival, unless the leader is the only voter. On a follower, the step and durable stages record
@@ -21,7 +21,7 @@ import (
 // In Writes, the part named commit is only the time that could not be divided.
 type Histograms struct {
 	CommandsPerEntry    metric.Histogram `histogram:"commands_per_entry" usage:"number of commands in a proposed entry"`
-	CommandsPerProposal metric.Histogram `histogram:"commands_per_proposal" usage:"number of commands in a MsgProp"`
+	CommandsPerProposal metric.Histogram `histogram:"commands_per_proposal" usage:"number of commands in a proposal"`
 	EntriesPerMessage   metric.Histogram `histogram:"entries_per_message" usage:"number of entries in a MsgApp, excluding messages without entries"`
 	ApplyLag            metric.Histogram `histogram:"apply_lag_entries" usage:"number of committed entries not yet applied, sampled whenever more are handed to the store"`
 

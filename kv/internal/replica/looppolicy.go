@@ -22,6 +22,8 @@ type LoopPolicy struct {
 
 	waits    bool // for each write of entries or of a snapshot
 	isSerial bool // such a write has one proposal or append, and even a leader's messages wait for it
+
+	appliesEarly bool // a leader does not wait for its own WAL to apply an entry; see earlyApply
 }
 
 // Waits reports whether the loop ever waits for the WAL.
@@ -44,6 +46,11 @@ var LoopPolicies = []LoopPolicy{
 		Help:     "syncs before it sends, once for each proposal or append, as hashicorp/raft and OpenRaft 0.9 do",
 		waits:    true,
 		isSerial: true,
+	},
+	{
+		Name:         "early-apply",
+		Help:         "is like async, but the leader responds once any quorum has synced, even without itself, as TiKV can",
+		appliesEarly: true,
 	},
 }
 

@@ -184,6 +184,7 @@ func (env *testCluster) randomBatching() Batching {
 func (env *testCluster) chooseLoops(seed uint64) {
 	choice := int(seed / 4 % uint64(len(LoopPolicies)+1)) // the lowest bits choose other things
 	for _, n := range env.nodes {
+		n.runUntilIdle() // an append must finish under the policy under which it began
 		if choice < len(LoopPolicies) {
 			n.core.cfg.Loop = LoopPolicies[choice]
 		} else {

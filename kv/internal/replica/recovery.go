@@ -99,12 +99,12 @@ func (c *core) AbandonRecoveries(bytes int64, revision uint64) Abandoned {
 	return Abandoned{Released: released || len(peers) > 0, Peers: peers}
 }
 
-// isQuorumUpToDate reports whether the leader and the live voters that have all applied entries form
-// a quorum.
+// isQuorumUpToDate reports whether the live voters that have acknowledged all applied entries form a quorum.
+// The leader need not be one of them; see earlyApply.
 func (c *core) isQuorumUpToDate() bool {
 	upToDate := make(map[uint64]bool)
 	c.visitProgress(func(p Progress) { upToDate[p.ID] = p.RecentActive && p.Match >= c.applied })
-	return c.hasQuorumOf(func(id uint64) bool { return id == c.cfg.ID || upToDate[id] })
+	return c.hasQuorumOf(func(id uint64) bool { return upToDate[id] })
 }
 
 // backOffRecovery postpones the next snapshot for a follower whose transfer has been abandoned.

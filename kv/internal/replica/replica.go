@@ -29,6 +29,7 @@ type Replica struct {
 	coreLock       chan struct{}
 	core           *core
 	log            Log
+	early          earlyApply
 	effects        effects
 	inlineResults  []kv.Result // buffer reused by applyInline
 	wakeTimer      wakeTimer
@@ -154,7 +155,7 @@ func (r *Replica) Submit(writes []Write) error {
 		totalBytes += int64(w.size)
 	}
 	if addsData && r.cfg.CheckCapacity != nil {
-		if err := r.cfg.CheckCapacity(r.admittedBytes.Load() + totalBytes); err != nil {
+		if err := r.cfg.CheckCapacity(r.admittedBytes.Load() + r.early.bytes.Load() + totalBytes); err != nil {
 			return r.rejectOrRedirect(err)
 		}
 	}

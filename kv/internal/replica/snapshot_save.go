@@ -83,7 +83,10 @@ func (r *Replica) HasUnsavedEntries() bool {
 }
 
 // saveInBackground saves the current state while the store keeps applying entries. Stopping the
-// replica aborts the save, which loses nothing, because the WAL still has all entries.
+// replica aborts the save, which loses nothing, because only a saved snapshot truncates the WAL.
+//
+// The state may be ahead of the WAL; see earlyApply. The entries that reach the WAL later count toward the next
+// snapshot, which releases their segments.
 func (r *Replica) saveInBackground() {
 	view := r.store.View()
 	size := r.store.Size()

@@ -3,6 +3,7 @@ package replica
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"go.etcd.io/raft/v3"
@@ -31,7 +32,10 @@ func (r *Replica) startAppend(m *raftpb.Message, snapshot *kv.View) error {
 			work.snapshots = append(work.snapshots, snapshot)
 		}
 	})
-	return nil
+	if r.core.cfg.Loop.appliesEarly {
+		r.early.push(m, timing.diskStart)
+	}
+	return r.storeEarly()
 }
 
 // diskTime reads Config.DiskClock, or returns now if there is none.
@@ -51,10 +55,25 @@ type durableAppend struct {
 	diskWait time.Duration
 }
 
-// finishAppend adds a durable append to the in-memory log and sends the messages that were waiting
-// for it.
+// finishAppend adds a durable append to the in-memory log, unless it is there already, and sends the
+// messages that were waiting for it.
 func (r *Replica) finishAppend(durable durableAppend) error {
 	m := durable.message
+	if wasEarly := r.early.pop(); wasEarly {
+		m.Responses = slices.DeleteFunc(m.Responses, isStorageResponse)
+	} else if err := r.addToLog(m); err != nil {
+		return err
+	}
+
+	if n := len(m.GetEntries()); n > 0 {
+		r.core.histograms.recordAppend(durable.timing, time.Since(r.core.startTime), n)
+	}
+	r.send(r.core.Appended(m, durable.diskWait))
+	return r.storeEarly()
+}
+
+// addToLog applies a MsgStorageAppend to the in-memory log.
+func (r *Replica) addToLog(m *raftpb.Message) error {
 	if snap := m.GetSnapshot(); !raft.IsEmptySnap(snap) {
 		r.log.Restore(snap.GetMetadata())
 	}
@@ -65,11 +84,6 @@ func (r *Replica) finishAppend(durable durableAppend) error {
 	if err := r.log.Append(m.GetEntries(), hs); err != nil {
 		return fmt.Errorf("appending to the log: %w", err)
 	}
-
-	if n := len(m.GetEntries()); n > 0 {
-		r.core.histograms.recordAppend(durable.timing, time.Since(r.core.startTime), n)
-	}
-	r.send(r.core.Appended(m, durable.diskWait))
 	return nil
 }
 
