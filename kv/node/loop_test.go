@@ -64,7 +64,7 @@ func TestLeaderThatWaitsForAFrozenDisk(t *testing.T) {
 
 // The status of a node says why the leader does not hear from it, also if it used to be the leader.
 func TestStatusShowsALoopThatWaits(t *testing.T) {
-	for _, loop := range []string{"async", "blocking", "serial"} {
+	for _, loop := range []string{"async", "blocking", "serial", "early-apply"} {
 		for role, index := range map[string]int{"leader": 0, "follower": 1} {
 			t.Run(loop+" "+role, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
@@ -76,7 +76,7 @@ func TestStatusShowsALoopThatWaits(t *testing.T) {
 					stalled.disk.SetFaults(storage.Faults{Stall: true})
 					_ = clientPut(t.Context(), c.newClient(t, 1, true)) // a stalled leader may fail it
 					time.Sleep(2 * time.Second)
-					assert.Equal(t, loop != "async", isWaiting())
+					assert.Equal(t, stalled.cfg.loop().Waits(), isWaiting())
 
 					stalled.disk.SetFaults(storage.Faults{})
 					time.Sleep(time.Second)

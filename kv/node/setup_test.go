@@ -75,6 +75,7 @@ func TestSettingsReachTheirComponents(t *testing.T) {
 		{"append-count=7 raft-loop=serial storage=wal", "raft", "AppendCount:7 "},
 		{"append-count=7 raft-loop=serial storage=wal", "transport", "MaxAppendCount:7 "},
 		{"raft-loop=serial storage=wal", "raft", "isSerial:true"},
+		{"raft-loop=early-apply storage=wal", "raft", "appliesEarly:true"},
 		{"peer-transport=unary", "transport", "PeerTransport:unary"},
 		{"codec=proto", "transport", "Codec:proto"},
 		{"compression=zstd", "transport", "Compression:zstd"},

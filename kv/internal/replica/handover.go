@@ -22,6 +22,9 @@ import (
 // value and equally slow disks therefore move nothing. Neither is time lost while no quorum responds
 // to heartbeats, because no other leader would commit anything either.
 //
+// A leader that applies early counts the same time, although its writes may not wait. While its WAL is behind,
+// they need one more follower, and they do wait once it is too far behind; see earlyApply.
+//
 // # Handing over
 //
 // Once the lost time exceeds a limit, the leader transfers leadership. If that fails, it steps down,

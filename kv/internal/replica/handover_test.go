@@ -28,6 +28,7 @@ type diskLoad struct {
 	duration time.Duration
 	dropped  raftpb.MessageType
 	batching string // greedy if empty
+	loop     string // async if empty
 
 	distant uint64                                   // a node whose messages take 40 ms longer each way, or 0
 	isIdle  func(at time.Duration) bool              // whether the clients pause; never if nil
@@ -55,6 +56,8 @@ func (l diskLoad) run(t *testing.T) (changes []time.Duration) {
 		env.settle()
 	}
 	for _, n := range env.nodes {
+		n.runUntilIdle()
+		n.core.cfg.Loop = LookupLoop(l.loop)
 		n.core.cfg.Tick = tick
 		n.setBatching(Batching{Strategy: cmp.Or(l.batching, BatchGreedy), MaxCount: 1000, MaxBytes: 1 << 20})
 		n.core.cfg.LogEntries, n.core.cfg.LogSize = 1<<20, 1<<30
@@ -201,7 +204,9 @@ func TestLeaderStaysIfNoOtherWouldBeFaster(t *testing.T) {
 		"shared disk freezes": {fsync: sharedFreeze, duration: 12 * s},
 	}, "all slow and busy", "slightly slower") {
 		load.duration = cmp.Or(load.duration, time.Minute)
-		t.Run(name, func(t *testing.T) { assert.Empty(t, load.run(t), "leader changes") })
+		for _, load.loop = range []string{"async", "early-apply"} {
+			t.Run(name+"/"+load.loop, func(t *testing.T) { assert.Empty(t, load.run(t), "leader changes") })
+		}
 	}
 }
 
