@@ -54,7 +54,9 @@ func randomSeeds() []uint64 {
 // Each subtest is named after its seed.
 func TestRandomCluster(t *testing.T) {
 	testutil.SkipIfShort(t)
-	for _, seed := range randomSeeds() {
+	seeds := randomSeeds()
+	var ran, crashesAheadOfWAL int // -run may select fewer
+	for _, seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			env := newTestCluster(t, 4, 5, seed)
 			for _, n := range env.nodes {
@@ -74,7 +76,13 @@ func TestRandomCluster(t *testing.T) {
 			t.Logf("%d of %d writes acknowledged, %d with unknown outcome; %d reads, %d of them under a lease",
 				len(env.acked), env.submitted, env.unknown, env.readsDone, env.leaseReads())
 			t.Logf("%d leaders, %d snapshots, %d membership changes", len(env.leaders), env.snapshotsInstalled, env.changesDone)
+			t.Logf("%d crashes of a leader that had applied more than its WAL held", env.crashesAheadOfWAL)
+			ran++
+			crashesAheadOfWAL += env.crashesAheadOfWAL
 		})
+	}
+	if ran == len(seeds) && *randomSeed == 0 && !*newSeeds && crashesAheadOfWAL == 0 {
+		t.Error("no leader crashed while it had applied more than its WAL held")
 	}
 }
 
@@ -97,6 +105,7 @@ type testCluster struct {
 	readsDone          int
 	snapshotsInstalled int
 	changesDone        int
+	crashesAheadOfWAL  int
 	writes             []*checkedWrite // in the order of their submission
 
 	acked           map[string]uint64            // index of each acknowledged write, by its unique key
@@ -292,6 +301,10 @@ func (env *testCluster) randomNode() *testNode { return env.nodes[env.rng.IntN(l
 func (env *testCluster) step() {
 	env.now = env.now.Add(stepDuration)
 	n := env.randomNode()
+	if n.isAheadOfWAL() && env.rng.IntN(20) == 0 { // this state is too brief for the ordinary crashes
+		env.crashesAheadOfWAL++
+		n.restart()
+	}
 	switch p := env.rng.IntN(1000); {
 	case p < 500 && len(env.inFlight) > 0:
 		// Usually deliver in order, as a connection would.
@@ -306,7 +319,9 @@ func (env *testCluster) step() {
 		env.deliver(i)
 		return
 	case p < 620:
-		n.append()
+		if n.early.count == 0 || env.rng.IntN(3) == 0 { // a slow disk lets the leader get ahead of it
+			n.append()
+		}
 	case p < 740:
 		n.apply()
 	case p < 830:
@@ -357,6 +372,22 @@ func (l snapshottingLog) Compact(index uint64) error {
 	return l.Memory.Compact(index)
 }
 
+// durableIndex returns the index up to which the node's log would survive a power failure.
+func (n *testNode) durableIndex() uint64 {
+	last, _ := n.log.LastIndex() // never fails
+	for _, queued := range n.appends {
+		if entries := queued.appends[0].GetEntries(); len(entries) > 0 {
+			last = min(last, entries[0].GetIndex()-1)
+		}
+	}
+	return last
+}
+
+// isAheadOfWAL reports whether the node leads, and has applied entries that its WAL lacks.
+func (n *testNode) isAheadOfWAL() bool {
+	return n.core.role == raft.StateLeader && n.store.State().Index > n.durableIndex()
+}
+
 // restart simulates a power failure. The node keeps its last snapshot, the durable entries after
 // it, and the hard state as of the last fsync. A snapshot installation in progress is completed
 // first.
@@ -382,12 +413,7 @@ func (n *testNode) restart() {
 		meta = MetadataOf(n.savedSnapshot)
 		store.Restore(roundTripSnapshot(n.env.t, n.savedSnapshot))
 	}
-	last, _ := n.log.LastIndex() // never fails
-	for _, lost := range n.appends {
-		if entries := lost.appends[0].GetEntries(); len(entries) > 0 {
-			last = min(last, entries[0].GetIndex()-1)
-		}
-	}
+	last := n.durableIndex()
 	var entries []*raftpb.Entry
 	if last > meta.GetIndex() {
 		var err error
@@ -690,6 +716,7 @@ func (n *testNode) checkInvariants() {
 		}
 		n.env.leaders[n.term] = n.id
 		n.checkWindow()
+		n.checkOwnAcknowledgment()
 		for _, other := range n.env.nodes {
 			if other.core.term < n.term && other.core.leaseExpiry().After(other.time()) {
 				t.Fatalf("node %d leads term %d while node %d still holds a lease", n.id, n.term, other.id)
@@ -697,6 +724,14 @@ func (n *testNode) checkInvariants() {
 		}
 	} else if queued := len(n.core.queue) + n.core.pacer.queued(); queued > 0 {
 		t.Fatalf("node %d is not the leader but has %d queued commands", n.id, queued)
+	}
+}
+
+// checkOwnAcknowledgment checks that a leader counts itself toward a quorum only for entries in its WAL.
+func (n *testNode) checkOwnAcknowledgment() {
+	isLeader := n.core.rn.BasicStatus().RaftState == raft.StateLeader // core.role lags while the loop waits
+	if own, _ := n.core.progressOf(n.id); isLeader && own.Match > n.durableIndex() {
+		n.env.t.Fatalf("node %d counts itself for entry %d, but its WAL ends at %d", n.id, own.Match, n.durableIndex())
 	}
 }
 
