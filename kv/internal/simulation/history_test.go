@@ -37,6 +37,7 @@ type operation struct {
 	got      string // the value returned by a get or a failed swap
 	version  uint64 // the key's version
 	revision uint64 // the store's revision, or 0 if unknown
+	index    uint64 // the Raft index of an acknowledged put, or else 0
 }
 
 func (o operation) String() string {
@@ -55,6 +56,7 @@ func (o *operation) setResult(response interface{ GetRevision() uint64 }) {
 	switch r := response.(type) {
 	case *kvv1.WriteResponse:
 		o.version = r.GetVersion()
+		o.index = r.GetAppliedIndex()
 	case *kvv1.DeleteResponse:
 		o.ok = r.GetDeleted()
 	case *kvv1.GetResponse:

@@ -111,6 +111,10 @@ func (s *simulation) chooseParameters() (nodes int) {
 // more than its share, and the period shares no factor with those of the other choices.
 func (s *simulation) chooseLoop() {
 	switch s.seed % 7 {
+	case 2, 4:
+		s.settings["raft-loop"] = "early-apply"
+		delete(s.settings, "sync") // without fsyncs, the leader would hardly get ahead of its WAL
+		return
 	case 5:
 		s.settings["raft-loop"] = "blocking"
 	case 6:
@@ -224,6 +228,7 @@ func (s *simulation) run() {
 	s.tolerateOneFault()
 	s.suspectLiveLeader()
 	s.deposeSlowLeader()
+	s.cutPowerDuringSlowFsync()
 	s.rollingRestart()
 	if s.joinCount == 0 && s.rng.IntN(4) == 0 {
 		a.migrate()

@@ -44,15 +44,18 @@ func TestSimulation(t *testing.T) {
 		seeds = 1
 	}
 	var ran uint64 // -run may select fewer
-	lateReads := 0
+	var lateReads, crashesAheadOfWAL int
 	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			ran++
-			lateReads += simulate(t, seed).lateReads
+			s := simulate(t, seed)
+			lateReads += s.lateReads
+			crashesAheadOfWAL += s.crashesAheadOfWAL
 		})
 	}
 	if ran == seeds && !testing.Short() {
 		assert.Positive(t, lateReads, "reads with late rounds across a change of leader")
+		assert.Positive(t, crashesAheadOfWAL, "power failures of a leader that had applied more than its WAL held")
 	}
 	duration, _ := time.ParseDuration(os.Getenv("RAFTLAB_SIMULATE"))
 	for start := time.Now(); time.Since(start) < duration; {
@@ -80,7 +83,7 @@ func simulate(t *testing.T, seed uint64) *simulation {
 	for _, f := range s.failures {
 		t.Errorf("%s\nto reproduce: RAFTLAB_SEED=%d go test -count=1 -v ./kv/internal/simulation", f, seed)
 	}
-	t.Logf("%d late reads across a change of leader", s.lateReads)
+	t.Logf("%d late reads across a change of leader, %d crashes ahead of the WAL", s.lateReads, s.crashesAheadOfWAL)
 	return s
 }
 
@@ -100,7 +103,8 @@ type simulation struct {
 	maxThinkTime   time.Duration     // maximum pause between two operations of a user
 	minSyncDelay   time.Duration     // the least latency of an fsync on any machine
 
-	lateReads int // slow reads that a leader served after its successor's write; see deposeSlowLeader
+	lateReads         int // slow reads that a leader served after its successor's write; see deposeSlowLeader
+	crashesAheadOfWAL int // of a leader that had applied more than its WAL held; see cutPowerDuringSlowFsync
 
 	// rollingRestartSince is the value of now at which the rolling restart began, or 0 if none is
 	// in progress. During a rolling restart, no operation may fail.
