@@ -110,6 +110,7 @@ var (
 	SyncNever          = Sync.With("never")
 	LoopBlocking       = RaftLoop.With("blocking")
 	LoopSerial         = RaftLoop.With("serial")
+	LoopEarlyApply     = RaftLoop.With("early-apply")
 	ReadLease          = Read.With("lease")
 	ReadFollower       = Read.With("follower")
 	ReadLinearizable   = Read.With("linearizable")

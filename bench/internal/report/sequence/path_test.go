@@ -2,6 +2,7 @@ package sequence
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"testing"
 	"time"
@@ -137,6 +138,106 @@ func TestPathEndsWithASlowFsyncOfTheLeader(t *testing.T) {
 	s.Recording.Nodes, s.Recording.Messages = []uint64{1}, nil
 	steps, _ = s.draw()
 	assert.Equal(t, []string{"20ms fsync on the leader"}, steps)
+}
+
+// newEarlyScript has a leader with raft-loop=early-apply, and followers whose fsyncs end at the given times.
+// Each message takes 1 ms.
+func newEarlyScript(class string, latency time.Duration, fsyncEnds ...time.Duration) *script {
+	s := newScript(class, latency)
+	s.Settings = map[string]string{"storage": "wal", "raft-loop": "async", "raft-loop@1": "early-apply"}
+	s.Recording.Nodes = []uint64{1}
+	for i, end := range fsyncEnds {
+		node := uint64(i + 2)
+		s.Recording.Nodes = append(s.Recording.Nodes, node)
+		s.append(ownIndex, node, 1, 2)
+		s.fsync(ownIndex, node, 2, end)
+		s.ack(ownIndex, node, end, end+1)
+	}
+	return s
+}
+
+// waitedFor returns the last step before the response, and the nodes whose fsyncs are marked.
+func (s *script) waitedFor() (step string, nodes []int) {
+	steps, marked := s.draw()
+	for _, mark := range marked {
+		var node int
+		if _, err := fmt.Sscanf(mark, "fsync on node %d", &node); err == nil {
+			nodes = append(nodes, node)
+		}
+	}
+	slices.Sort(nodes)
+	return steps[len(steps)-2], nodes
+}
+
+func TestEarlyApplyFollowsTheFirstMajority(t *testing.T) {
+	type times = []time.Duration
+	const ack, rest = "1ms acknowledgment", "3ms rest of the fsync on the leader"
+	for name, tt := range map[string]struct {
+		latency, leader time.Duration
+		followers       times
+		settings        map[string]string
+		step            string
+		nodes           []int
+	}{
+		"leader first":           {latency: 7, leader: 4, followers: times{5, 10}, step: ack, nodes: []int{1, 2}},
+		"leader second":          {latency: 12, leader: 9, followers: times{5, 10}, step: rest, nodes: []int{1, 2}},
+		"leader last":            {latency: 12, leader: 30, followers: times{5, 10}, step: ack, nodes: []int{2, 3}},
+		"leader during response": {latency: 12, leader: 12, followers: times{5, 10}, step: ack, nodes: []int{2, 3}},
+
+		"one voter":  {latency: 10, leader: 9, step: "8ms fsync on the leader", nodes: []int{1}},
+		"two voters": {latency: 10, leader: 9, followers: times{5}, step: rest, nodes: []int{1, 2}},
+		"two voters and a learner": {
+			latency: 10, leader: 9, followers: times{5, 6}, settings: map[string]string{"nodes": "2"},
+			step: rest, nodes: []int{1, 2},
+		},
+		"third of five": {latency: 12, leader: 9, followers: times{4, 5, 10, 20}, step: rest, nodes: []int{1, 2, 3}},
+		"last of five":  {latency: 12, leader: 30, followers: times{4, 5, 10, 20}, step: ack, nodes: []int{2, 3, 4}},
+
+		"only the followers apply early": {
+			latency: 10, leader: 9, followers: times{5, 7},
+			settings: map[string]string{"raft-loop": "early-apply", "raft-loop@1": "async"},
+			step:     rest, nodes: []int{1, 2},
+		},
+		"no WAL": {
+			latency: 12, leader: 30, followers: times{5, 10}, settings: map[string]string{"storage": "memory"},
+			step: ack, nodes: []int{2},
+		},
+	} {
+		s := newEarlyScript("put", tt.latency, tt.followers...)
+		maps.Copy(s.Settings, tt.settings)
+		s.fsync(ownIndex, 1, 1, tt.leader)
+		step, nodes := s.waitedFor()
+		assert.Equal(t, tt.step, step, name)
+		assert.Equal(t, tt.nodes, nodes, name)
+	}
+}
+
+func TestEarlyApplyWaitsIfTheLeaderIsTooFarAhead(t *testing.T) {
+	s := newEarlyScript("put", 31, 5, 10)
+	s.fsync(ownIndex, 1, 1, 30)
+	step, nodes := s.waitedFor()
+	assert.Equal(t, "24ms rest of the fsync on the leader", step)
+	assert.Equal(t, []int{1, 2}, nodes)
+
+	s = newEarlyScript("put", 31, 5, 10)
+	s.fsync(6, 1, 0, 30)
+	s.fsync(ownIndex, 1, 30, 60)
+	step, nodes = s.waitedFor()
+	assert.Equal(t, "19ms behind other fsyncs on the leader", step, "an earlier fsync has made room")
+	assert.Equal(t, []int{2, 3}, nodes)
+}
+
+func TestEarlyApplyCountsOnlyTheLastChunkOfAPacedPut(t *testing.T) {
+	s := newEarlyScript("large-put", 12, 5, 10)
+	s.append(6, 2, 0, 1)
+	for i := range s.Recording.Messages {
+		m := &s.Recording.Messages[i]
+		m.Paced = m.Entries > 0
+	}
+	s.fsync(6, 1, 0, 4)
+	s.fsync(ownIndex, 1, 4, 30)
+	_, nodes := s.waitedFor()
+	assert.Equal(t, []int{2, 3}, nodes)
 }
 
 func TestPathHasARejectedAppendAndItsChunks(t *testing.T) {

@@ -3,6 +3,7 @@ package sequence
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/recording"
@@ -20,19 +21,26 @@ type replication struct {
 	voters  uint64 // nodes with higher IDs have joined as learners
 	// acks has the acknowledgments that the leader waited for, in the order of their arrival.
 	acks []recording.Message
+	// skipsLeader reports that the write did not wait for its entry to reach the leader's WAL.
+	skipsLeader bool
+	// heldUntil is the result of findHold, if the leader applies early.
+	heldUntil time.Duration
 }
 
-// writePath follows the entry of a write to the followers that formed the quorum, and back.
+// writePath follows the entry of a write to the nodes that formed the quorum, and back.
 func writePath(v Variant, request recording.Request) path {
 	rec := v.Recording
 	r := &replication{rec: rec, request: request, during: messagesDuring(rec, request)}
 	r.entries = r.findEntries()
 	r.voters = cmp.Or(uint64(max(0, param.Nodes.Of(v.Settings))), uint64(len(rec.Nodes)))
-	if !r.findQuorum() {
+	if !r.findQuorum(v.Settings) {
 		return path{}
 	}
 	p := path{messages: map[recording.Message]chart.Kind{}, writes: map[recording.Write]bool{}}
-	nodes := []uint64{r.leader}
+	var nodes []uint64
+	if !r.skipsLeader {
+		nodes = append(nodes, r.leader)
+	}
 	largeSize := largeValueSize(rec)
 	for _, ack := range r.acks {
 		appends := r.appendsTo(ack.From)
@@ -66,7 +74,7 @@ func (r *replication) findEntries() recording.IndexRange {
 }
 
 // findQuorum sets the leader and its acknowledgments. It reports whether the recording has them.
-func (r *replication) findQuorum() bool {
+func (r *replication) findQuorum(settings map[string]string) bool {
 	if r.voters == 1 {
 		r.leader = slices.Min(r.rec.Nodes)
 		return true
@@ -80,18 +88,49 @@ func (r *replication) findQuorum() bool {
 	sortByArrival(acks)
 	r.leader = acks[len(acks)-1].To // an earlier leader may have had another entry at the same index
 
-	needed := int(r.voters / 2) // a majority with the leader, which applies nothing before its own fsync
+	majority := int(r.voters/2) + 1
 	seen := map[uint64]bool{}
 	for _, ack := range acks {
-		if ack.To == r.leader && !seen[ack.From] && len(r.acks) < needed {
+		if ack.To == r.leader && !seen[ack.From] && len(r.acks) < majority {
 			seen[ack.From] = true
 			r.acks = append(r.acks, ack)
 		}
 	}
+	if len(r.acks) == majority && appliesEarly(settings, r.leader) {
+		r.heldUntil = r.findHold()
+		own, hasOwn := r.writeOf(r.leader)
+		r.skipsLeader = !hasOwn || own.End > max(r.lastAck().Received, r.heldUntil)
+	}
+	if !r.skipsLeader { // the leader takes the place of the last follower
+		r.acks = r.acks[:min(len(r.acks), majority-1)]
+	}
 	return slices.ContainsFunc(r.appendsTo(r.lastAck().From), hasArrived)
 }
 
-// lastAck returns the acknowledgment that completed the quorum.
+// appliesEarly reports whether a leader can apply an entry before its own WAL has it.
+func appliesEarly(settings map[string]string, leader uint64) bool {
+	return param.RaftLoop.OfNode(settings, leader) == param.LoopEarlyApply.Value &&
+		param.Storage.OfNode(settings, leader) == param.StorageWAL.Value
+}
+
+// findHold returns the end of the leader's write for which an entry waited although the followers had committed
+// it, or 0. That happens if the leader is too far ahead of its WAL. No node records it, and a write can also end by
+// chance while the response is on its way. So the wait must have been longer than both trips of the client's RPC.
+func (r *replication) findHold() time.Duration {
+	var end time.Duration
+	for _, w := range r.rec.Writes {
+		if w.Node == r.leader && w.Indexes.First <= r.request.Index && w.End <= r.request.End && !w.Unfinished {
+			end = max(end, w.End)
+		}
+	}
+	appends := r.appendsTo(r.acks[0].From)
+	if len(appends) == 0 || end-r.lastAck().Received <= max(appends[0].Sent-r.request.Start, r.request.End-end) {
+		return 0
+	}
+	return end
+}
+
+// lastAck returns the acknowledgment that arrived last of those that the leader waited for.
 func (r *replication) lastAck() recording.Message { return r.acks[len(r.acks)-1] }
 
 // appendsTo returns the messages that carried the entries to a follower before it acknowledged them.
@@ -122,17 +161,17 @@ func (r *replication) writesOn(node uint64) []recording.Write {
 	})
 }
 
-// writeOf returns the last of those writes, which has the request's own entry.
+// writeOf returns the last of those writes, if it has the request's own entry.
 func (r *replication) writeOf(node uint64) (w recording.Write, ok bool) {
 	writes := r.writesOn(node)
-	if len(writes) == 0 {
+	if len(writes) == 0 || !writes[len(writes)-1].Indexes.Contains(r.request.Index) {
 		return recording.Write{}, false
 	}
 	return writes[len(writes)-1], true
 }
 
 // divide adds the steps along the follower that completed the quorum. The leader's own fsync is a step only as far
-// as nothing ran beside it: before the append, as with raft-loop=serial, or after the acknowledgment.
+// as the write waited for nothing else: before the append, as with raft-loop=serial, or after the acknowledgment.
 func (r *replication) divide(t *timeline, kinds map[recording.Message]chart.Kind) {
 	for _, role := range r.rec.Roles {
 		if role.Node == r.leader && role.Name == "leader" && role.At > r.rec.Start && role.At < r.request.End {
@@ -144,6 +183,7 @@ func (r *replication) divide(t *timeline, kinds map[recording.Message]chart.Kind
 		atLeader = getAndToLeader
 	}
 	own, hasOwn := r.writeOf(r.leader)
+	hasOwn = hasOwn && !r.skipsLeader
 
 	if len(r.acks) > 0 {
 		ack := r.lastAck()
@@ -164,5 +204,6 @@ func (r *replication) divide(t *timeline, kinds map[recording.Message]chart.Kind
 	if hasOwn {
 		t.write(own, "the leader", atLeader)
 	}
+	t.stay(r.leader, r.heldUntil, atLeader, true)
 	t.wait(r.leader, r.request.End, toClient)
 }
