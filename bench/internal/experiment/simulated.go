@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/simnet"
 	"raftlab/kv/node"
@@ -143,7 +144,13 @@ func (s *Settings) writesWait(b maxBandwidth) bool {
 	c := s.ClusterConfig()
 	leader := c.NodeConfig(cluster.FirstLeader)
 	nicPerFollower := leader.NICBandwidth / setting.Rate(max(1, c.Nodes-1))
-	return b.hasSlowDisk(leader) || s.quorumWaits(func(id uint64) bool {
+	if b.hasSlowDisk(leader) && param.RaftLoop.With(leader.RaftLoop) != param.LoopEarlyApply {
+		return true
+	}
+	return s.quorumWaits(func(id uint64) bool {
+		if id == cluster.FirstLeader {
+			return b.hasSlowDisk(leader)
+		}
 		link := c.LinkConfig(cluster.FirstLeader, id)
 		return b.isLimit(nicPerFollower) || b.hasSlowLink(link) || b.hasSlowDisk(c.NodeConfig(id))
 	})
@@ -163,10 +170,10 @@ func (s *Settings) limitsCatchUp() bool {
 	return anyBandwidth.hasSlowLink(s.ClusterConfig().WorstLink()) || slices.ContainsFunc(s.NodeConfigs(), isSlow)
 }
 
-// quorumWaits reports whether the first leader has no quorum without a slow follower.
-func (s *Settings) quorumWaits(isSlow func(follower uint64) bool) bool {
-	fast := 1
-	for id := uint64(cluster.FirstLeader + 1); id <= uint64(s.Cluster.Nodes); id++ {
+// quorumWaits reports whether the first leader has no quorum without a slow node, which may be itself.
+func (s *Settings) quorumWaits(isSlow func(id uint64) bool) bool {
+	fast := 0
+	for id := uint64(cluster.FirstLeader); id <= uint64(s.Cluster.Nodes); id++ {
 		if !isSlow(id) {
 			fast++
 		}
@@ -174,10 +181,10 @@ func (s *Settings) quorumWaits(isSlow func(follower uint64) bool) bool {
 	return fast <= s.Cluster.Nodes/2
 }
 
-// hasDelayTo reports whether the link from the first leader to a follower delays reads. Its bandwidth does
+// hasDelayTo reports whether the link from the first leader to a node delays reads. Its bandwidth does
 // not, because any number of them share one heartbeat.
-func (s *Settings) hasDelayTo(follower uint64) bool {
-	return s.ClusterConfig().LinkConfig(cluster.FirstLeader, follower).LinkDelay > 0
+func (s *Settings) hasDelayTo(id uint64) bool {
+	return id != cluster.FirstLeader && s.ClusterConfig().LinkConfig(cluster.FirstLeader, id).LinkDelay > 0
 }
 
 func (b maxBandwidth) isLimit(bandwidth setting.Rate) bool {

@@ -71,6 +71,10 @@ func TestSimulatedClosedLoopNeedsALimit(t *testing.T) {
 		"storage=wal disk-delay=0 disk-bandwidth@2=10MB/s":           "no quorum avoids it",
 		"storage=wal disk-delay=0 disk-delay@2=1ms":                  "no quorum avoids it",
 		"storage=wal disk-delay=0 disk-delay@2=1ms link-delay@3=1ms": "",
+
+		"storage=wal raft-loop=early-apply disk-delay=0 disk-delay@1=1ms":         "no quorum avoids it",
+		"storage=wal raft-loop=early-apply disk-delay=0 disk-delay@1+2=1ms":       "",
+		"storage=wal raft-loop=early-apply disk-delay=0 disk-delay@1=1ms nodes=2": "",
 	} {
 		_, err := expandWith(t, "load", strings.Fields("topology=simulated cores=0 "+settings)...)
 		if wantHint == "" {
