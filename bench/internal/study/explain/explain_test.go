@@ -149,6 +149,11 @@ func TestConclusions(t *testing.T) {
 			want: `^Use calls=batched\. It raises throughput by 50%\.$`,
 			rows: []string{"settings calls=batched", "design raft-loop=async", "hardware disk-delay=500µs", "load clients=128"},
 		},
+		"early apply is a design": {
+			system: system{settings: "storage: wal", gains: gains{"calls=batched": 1.5, "raft-loop=early-apply": 9}},
+			want:   `^Use calls=batched\. It raises throughput by 50%\.$`,
+			rows:   []string{"settings calls=batched", "design raft-loop=early-apply"},
+		},
 		"a lower limit": {
 			system: system{reached: "inflight_messages_reached", gains: gains{"inflight-messages=64": 2}},
 			want:   `^Use inflight-messages=64 \(MaxInflightMsgs\)\. `,
