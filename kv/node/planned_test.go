@@ -126,7 +126,7 @@ func TestPlannedOperationsDoNotStopWrites(t *testing.T) {
 // The only voter needs the new one for each write. The learner's backlog has few entries, but takes a second.
 func TestPromotionWaitsForTheBacklog(t *testing.T) {
 	const link = catchUpData                                                  // bytes per second
-	for _, share := range testutil.FewIfShort(t, []float64{0.7, 0.01, 0.5}) { // of the link that writes take
+	for _, share := range testutil.FewIfShort(t, []float64{0.7, 0.01, 0.9}) { // of the link that writes take
 		t.Run(fmt.Sprint(share), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := startCatchUpCluster(t, 1, 5000, "log-retention 64MiB")

@@ -15,7 +15,7 @@ import (
 // size tells them from a backlog. The leader therefore times rounds, as in section 4.2.1 of Ongaro's
 // dissertation. A round lasts until the learners have all that the log held at its start. Rounds get
 // shorter while they catch up, and longer while they fall behind. They keep up once a round takes
-// about as long as an earlier one, or no time at all.
+// as long as an earlier one or slightly longer, or almost no time at all.
 type catchUpRounds struct {
 	target    uint64 // the last index at the start of the current round
 	startedAt time.Time
@@ -29,14 +29,15 @@ func (c *core) startRound() {
 }
 
 // finishRound records the duration of a round, and reports whether it shows that the learners keep up.
-// The recorded durations are half a tick apart, which limits their number even if they vary at random.
+// A round that is slightly shorter does not show that: if the load nearly fills the link, even a large
+// backlog shrinks only a little in each round.
 func (r *catchUpRounds) finishRound(now time.Time, cfg *Config) (keepsUp bool) {
 	duration := now.Sub(r.startedAt)
 	if duration > cfg.electionTimeout() {
 		return false
 	}
-	isSimilar := func(other time.Duration) bool { return (duration - other).Abs() <= cfg.Tick/2 }
-	if isSimilar(0) || slices.ContainsFunc(r.durations, isSimilar) {
+	repeats := func(earlier time.Duration) bool { return earlier <= duration && duration <= earlier+cfg.Tick/2 }
+	if repeats(0) || slices.ContainsFunc(r.durations, repeats) {
 		return true
 	}
 	r.durations = append(r.durations, duration)

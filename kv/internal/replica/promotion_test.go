@@ -18,6 +18,8 @@ func TestCatchUpRounds(t *testing.T) {
 	}{
 		{name: "near", millis: []int{2}, want: 0},
 		{name: "catching up", millis: []int{1600, 800, 400, 200, 100, 50}, want: 5},
+		{name: "catching up slowly", millis: []int{950, 910, 870, 830}, want: never},
+		{name: "distant, with jitter", millis: []int{410, 400, 405}, want: 2},
 		{name: "distant", millis: []int{120, 400, 410}, want: 2},
 		{name: "distant, with bursts", millis: []int{100, 300, 100}, want: 2},
 		{name: "falling behind", millis: []int{200, 400, 800, 1600}, want: never},
