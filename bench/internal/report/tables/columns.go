@@ -92,13 +92,13 @@ func primaryMetricOf(r *report.Report, all []answer.Result) string {
 
 // resultsByTable divides the results into those that can share a table, in which the changes follow one
 // metric. A run with closed and open loops has some that compare throughput, and some that compare
-// latency.
+// latency. A load of one operation type has no value for the latency of a type, such as put-p99.
 func resultsByTable(r *report.Report) [][]answer.Result {
 	var tables [][]answer.Result
 	for _, result := range r.Answer.Results {
-		isLatency := results.IsLatency(cmp.Or(r.Findings.Metric, result.Metric))
+		metric := cmp.Or(r.Findings.Metric, result.Metric)
 		i := slices.IndexFunc(tables, func(table []answer.Result) bool {
-			return results.IsLatency(primaryMetricOf(r, table)) == isLatency
+			return canShareTable(primaryMetricOf(r, table), metric)
 		})
 		if i < 0 {
 			i = len(tables)
@@ -107,6 +107,15 @@ func resultsByTable(r *report.Report) [][]answer.Result {
 		tables[i] = append(tables[i], result)
 	}
 	return tables
+}
+
+// canShareTable reports whether results that compare the given metrics belong in the same table.
+func canShareTable(a, b string) bool {
+	if !results.IsLatency(a) || !results.IsLatency(b) {
+		return results.IsLatency(a) == results.IsLatency(b)
+	}
+	coversAll := func(key string) bool { return results.MetricByKey(key).Operation() == results.AllOperations }
+	return coversAll(a) == coversAll(b)
 }
 
 // shownColumns returns the columns for which some variant has a value. The primary metric comes first,

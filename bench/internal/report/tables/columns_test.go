@@ -64,6 +64,16 @@ func TestClosedAndOpenLoopsGetATableEach(t *testing.T) {
 	assert.Len(t, abridged[1].Notes, 1)
 }
 
+// The load of one operation type would have no value in a column of put-p99.
+func TestMixedAndPlainOpenLoopsGetATableEach(t *testing.T) {
+	r := reporttest.NewReport(runtest.BothLoops())
+	r.Answer.Results[0].Metric = "put-" + results.MetricP99
+	brief := tables.Brief(r, 10)
+	require.Len(t, brief, 2)
+	assert.Equal(t, "Compared by put p99 latency", brief[0].Title)
+	assert.Equal(t, "Compared by p99 latency", brief[1].Title)
+}
+
 func TestAbridgedTableKeepsTiedVariants(t *testing.T) {
 	run := runtest.Comparison(runtest.Throughputs{
 		"a=w": {100, 100, 100, 100},
