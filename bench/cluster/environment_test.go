@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/subprocess"
 	"raftlab/bench/internal/testsupport/clustertest"
+	"raftlab/internal/subprocess"
 	"raftlab/internal/testutil"
 )
 

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"syscall"
 
-	"raftlab/bench/internal/subprocess"
 	"raftlab/internal/dial"
+	"raftlab/internal/subprocess"
 	"raftlab/kv/node"
 	labv1 "raftlab/proto/raftlab/lab/v1"
 	"raftlab/transport"

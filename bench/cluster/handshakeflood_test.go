@@ -28,8 +28,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/subprocess"
 	"raftlab/bench/internal/testsupport/clustertest"
+	"raftlab/internal/subprocess"
 	"raftlab/internal/testutil"
 	"raftlab/internal/timer"
 	"raftlab/kv/client"

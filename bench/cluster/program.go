@@ -8,7 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 
-	"raftlab/bench/internal/subprocess"
+	"raftlab/internal/subprocess"
 )
 
 // Program is the type for a setting that names an executable. It is validated when it is parsed, so

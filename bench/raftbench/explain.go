@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/results/rundir"
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/explain"
+	"raftlab/internal/humanize"
 )
 
 const explainUsage = "find what would help the load by trying it. Each limit that the load reaches, each other " +

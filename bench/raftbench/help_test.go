@@ -11,9 +11,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/eventscript"
+	"raftlab/bench/internal/command/overview"
 	"raftlab/bench/internal/experiment"
-	"raftlab/bench/internal/overview"
+	"raftlab/bench/internal/results/eventscript"
 	"raftlab/internal/cli"
 	"raftlab/kv/setting"
 )

@@ -6,14 +6,14 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/bench/internal/answer"
-	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/page"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study"
+	"raftlab/internal/humanize"
 	"raftlab/internal/wrap"
 )
 

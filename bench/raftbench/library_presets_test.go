@@ -10,12 +10,12 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/answer"
+	"raftlab/bench/internal/analysis/answer"
+	"raftlab/bench/internal/command/resolve"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/report"
-	"raftlab/bench/internal/request"
-	"raftlab/bench/internal/resolve"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/request"
 	"raftlab/bench/internal/study"
 	"raftlab/internal/testutil"
 )

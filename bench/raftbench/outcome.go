@@ -5,12 +5,12 @@ import (
 	"errors"
 	"slices"
 
-	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/page"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/all"
+	"raftlab/internal/humanize"
 )
 
 // finish saves the report of a run, and returns it with the error that determines the exit code.

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/design"
+	"raftlab/bench/internal/experiment/design"
 	"raftlab/bench/internal/report/page"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/rundir"

@@ -12,14 +12,14 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"raftlab/bench/internal/command/overview"
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
-	"raftlab/bench/internal/humanize"
-	"raftlab/bench/internal/overview"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/results/rundir"
 	"raftlab/internal/cli"
+	"raftlab/internal/humanize"
 	"raftlab/internal/wrap"
 )
 

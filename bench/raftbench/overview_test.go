@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/command/overview"
 	"raftlab/bench/internal/experiment"
-	"raftlab/bench/internal/overview"
 	"raftlab/bench/internal/report/page"
 	"raftlab/bench/internal/results/rundir"
 	"raftlab/internal/testutil"

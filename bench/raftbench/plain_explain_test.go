@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/command/resolve"
 	"raftlab/bench/internal/experiment"
-	"raftlab/bench/internal/resolve"
 	"raftlab/bench/internal/testsupport/fakestore"
 )
 

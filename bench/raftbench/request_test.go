@@ -14,10 +14,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/command/resolve"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/report/findings"
-	"raftlab/bench/internal/request"
-	"raftlab/bench/internal/resolve"
+	"raftlab/bench/internal/results/request"
 	"raftlab/bench/internal/testsupport/fakestore"
 	"raftlab/kv/setting"
 )

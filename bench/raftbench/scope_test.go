@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/overview"
+	"raftlab/bench/internal/command/overview"
 	"raftlab/bench/internal/results/rundir"
 	"raftlab/internal/testutil"
 )

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/analysis/cpuprofile"
+	"raftlab/bench/internal/results/cpuprofile"
 	"raftlab/internal/testutil"
 )
 

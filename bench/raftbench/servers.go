@@ -12,7 +12,7 @@ import (
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/driver/kube"
 	"raftlab/bench/internal/lab"
-	"raftlab/bench/internal/param"
+	"raftlab/bench/internal/results/param"
 	"raftlab/internal/cli"
 	"raftlab/internal/process"
 )

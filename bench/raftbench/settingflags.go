@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"raftlab/bench/internal/experiment"
-	"raftlab/bench/internal/request"
+	"raftlab/bench/internal/results/request"
 	"raftlab/internal/cli"
 	"raftlab/internal/printable"
 	"raftlab/kv/setting"

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/experiment"
-	"raftlab/bench/internal/request"
+	"raftlab/bench/internal/results/request"
 )
 
 func TestEverySettingIsAFlag(t *testing.T) {

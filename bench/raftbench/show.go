@@ -8,7 +8,7 @@ import (
 
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
-	"raftlab/bench/internal/param"
+	"raftlab/bench/internal/results/param"
 	"raftlab/internal/cli"
 	"raftlab/internal/wrap"
 	"raftlab/kv/setting"

@@ -14,11 +14,11 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/overview"
+	"raftlab/bench/internal/command/overview"
+	"raftlab/bench/internal/command/view"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/page"
 	"raftlab/bench/internal/study/all"
-	"raftlab/bench/internal/view"
 	"raftlab/internal/testutil"
 )
 

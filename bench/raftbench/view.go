@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"raftlab/bench/internal/view"
+	"raftlab/bench/internal/command/view"
 	"raftlab/internal/cli"
 	"raftlab/internal/process"
 	"raftlab/kv/setting"

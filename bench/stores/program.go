@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/subprocess"
 	"raftlab/bench/target"
+	"raftlab/internal/subprocess"
 	"raftlab/kv/setting"
 )
 

@@ -10,7 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"raftlab/bench/internal/analysis"
-	"raftlab/bench/internal/answer"
+	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/testsupport/runtest"

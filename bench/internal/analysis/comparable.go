@@ -5,10 +5,10 @@ import (
 	"fmt"
 
 	"raftlab/bench/internal/analysis/drift"
-	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/warning"
 	"raftlab/bench/internal/stats"
+	"raftlab/internal/humanize"
 )
 
 // Keys of Samples.halves.

@@ -4,11 +4,11 @@ import (
 	"math"
 	"slices"
 
-	"raftlab/bench/internal/answer"
+	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/warning"
 	"raftlab/bench/internal/stats"
-	"raftlab/bench/internal/xslices"
+	"raftlab/internal/xslices"
 )
 
 // Compare compares variants with a baseline by a metric and, under a mixed load, by each operation type. These

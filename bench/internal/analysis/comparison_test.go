@@ -13,9 +13,9 @@ import (
 	"pgregory.net/rapid"
 
 	"raftlab/bench/internal/analysis"
-	"raftlab/bench/internal/answer"
-	"raftlab/bench/internal/answer/stage"
-	"raftlab/bench/internal/judge"
+	"raftlab/bench/internal/analysis/answer"
+	"raftlab/bench/internal/analysis/answer/stage"
+	"raftlab/bench/internal/analysis/judge"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"

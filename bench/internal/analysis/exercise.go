@@ -4,11 +4,11 @@ import (
 	"maps"
 	"slices"
 
-	"raftlab/bench/internal/answer"
-	"raftlab/bench/internal/param"
+	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/param"
 	"raftlab/bench/internal/stats"
-	"raftlab/bench/internal/xslices"
+	"raftlab/internal/xslices"
 )
 
 // Two values of a setting measure alike if the load gives the setting nothing to do, and that is no

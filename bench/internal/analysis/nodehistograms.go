@@ -1,7 +1,7 @@
 package analysis
 
 import (
-	"raftlab/bench/internal/answer"
+	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/results"
 )
 

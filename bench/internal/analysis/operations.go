@@ -3,9 +3,9 @@ package analysis
 import (
 	"slices"
 
-	"raftlab/bench/internal/answer"
+	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/xslices"
+	"raftlab/internal/xslices"
 )
 
 // countOperations adds a trial's operations to Operations if the load is mixed.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/bench/internal/answer"
+	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/results"
 )
 

@@ -3,8 +3,8 @@ package analysis
 import (
 	"slices"
 
-	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/param"
 	"raftlab/bench/internal/results/warning"
 	"raftlab/kv/setting"
 )

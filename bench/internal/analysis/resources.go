@@ -3,8 +3,8 @@ package analysis
 import (
 	"slices"
 
-	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/param"
 )
 
 // limitsHit adds up how often some trials reached each limit, by the limit's name.

@@ -1,10 +1,10 @@
 package analysis
 
 import (
-	"raftlab/bench/internal/answer"
-	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/warning"
+	"raftlab/internal/humanize"
 )
 
 // checkSampleCounts warns about the variant that is furthest from having enough samples for its

@@ -5,8 +5,8 @@ import (
 	"math"
 	"slices"
 
-	"raftlab/bench/internal/answer"
-	"raftlab/bench/internal/answer/stage"
+	"raftlab/bench/internal/analysis/answer"
+	"raftlab/bench/internal/analysis/answer/stage"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/warning"
 	"raftlab/bench/internal/stats"

@@ -5,11 +5,11 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/bench/internal/answer"
-	"raftlab/bench/internal/answer/stage"
+	"raftlab/bench/internal/analysis/answer"
+	"raftlab/bench/internal/analysis/answer/stage"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
-	"raftlab/bench/internal/xslices"
+	"raftlab/internal/xslices"
 )
 
 // The p99 is that of the requests of all trials together, and so are the slowest 1%: if one trial has

@@ -7,7 +7,7 @@ import (
 
 	"gonum.org/v1/gonum/floats"
 
-	"raftlab/bench/internal/answer/stage"
+	"raftlab/bench/internal/analysis/answer/stage"
 	"raftlab/bench/internal/results"
 )
 

@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/answer"
-	"raftlab/bench/internal/answer/stage"
+	"raftlab/bench/internal/analysis/answer"
+	"raftlab/bench/internal/analysis/answer/stage"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/testsupport/runtest"

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/bench/internal/option"
-	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/option"
+	"raftlab/bench/internal/results/param"
 	"raftlab/kv/setting"
 	"raftlab/transport"
 )

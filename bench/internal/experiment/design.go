@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"raftlab/bench/internal/design"
+	"raftlab/bench/internal/experiment/design"
 	"raftlab/bench/internal/results"
 )
 

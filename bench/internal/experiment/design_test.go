@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/design"
+	"raftlab/bench/internal/experiment/design"
 	"raftlab/bench/internal/results"
 	"raftlab/transport"
 )

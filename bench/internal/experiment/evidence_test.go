@@ -8,8 +8,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/param"
 	"raftlab/kv/node"
 	"raftlab/kv/setting"
 )

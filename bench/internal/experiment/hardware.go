@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/bench/internal/param"
+	"raftlab/bench/internal/results/param"
 	"raftlab/kv/node"
 	"raftlab/kv/setting"
 )

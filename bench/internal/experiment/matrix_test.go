@@ -17,8 +17,8 @@ import (
 	"pgregory.net/rapid"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/param"
 	"raftlab/bench/internal/results/warning"
 	"raftlab/internal/testutil"
 )

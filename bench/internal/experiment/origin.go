@@ -6,8 +6,8 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/driver"
-	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/param"
 	"raftlab/kv/setting"
 )
 

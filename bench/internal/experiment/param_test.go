@@ -12,15 +12,15 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/eventscript"
 	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/results/eventscript"
 	"raftlab/kv/setting"
 )
 
 // Package param does not link a node, so it declares the settings that it reads a second time. A wrong name,
 // type or value there would silently read as zero.
 func TestParamMatchesTheSettings(t *testing.T) {
-	file, err := parser.ParseFile(token.NewFileSet(), "../param/settings.go", nil, 0)
+	file, err := parser.ParseFile(token.NewFileSet(), "../results/param/settings.go", nil, 0)
 	require.NoError(t, err)
 	actual := map[string]setting.Setting{}
 	for _, s := range new(DefaultSettings(NewRegistry())).All() {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/eventscript"
+	"raftlab/bench/internal/results/eventscript"
 	"raftlab/kv/node"
 	"raftlab/kv/setting"
 )

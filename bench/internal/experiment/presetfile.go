@@ -12,8 +12,8 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"raftlab/bench/internal/driver"
-	"raftlab/bench/internal/request"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/request"
 	"raftlab/internal/cli"
 	"raftlab/internal/printable"
 	"raftlab/kv/setting"

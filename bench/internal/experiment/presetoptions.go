@@ -10,8 +10,8 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"raftlab/bench/internal/driver"
-	"raftlab/bench/internal/option"
-	"raftlab/bench/internal/param"
+	"raftlab/bench/internal/results/option"
+	"raftlab/bench/internal/results/param"
 	"raftlab/internal/cli"
 	"raftlab/internal/printable"
 	"raftlab/kv/setting"

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/param"
 	"raftlab/internal/simnet"
 	"raftlab/kv/node"
 	"raftlab/kv/setting"

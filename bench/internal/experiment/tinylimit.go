@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strconv"
 
-	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/param"
 	"raftlab/bench/internal/results/warning"
 )
 

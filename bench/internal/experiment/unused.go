@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/param"
 )
 
 // checkUnusedSettings finds the settings that have no effect on any candidate. It returns a

@@ -7,8 +7,8 @@ import (
 
 	"raftlab/bench/internal/experiment/ycsb"
 	"raftlab/bench/internal/load"
-	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/param"
 	"raftlab/bench/internal/results/warning"
 	"raftlab/kv/setting"
 )

@@ -4,10 +4,10 @@ import (
 	"time"
 
 	"raftlab/bench/internal/experiment"
-	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/lab/profile"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
+	"raftlab/internal/humanize"
 )
 
 // Job asks for one trial.

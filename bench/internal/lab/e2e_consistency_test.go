@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/eventscript"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/eventscript"
 	"raftlab/bench/internal/testsupport/fakestore"
 	"raftlab/bench/target"
 	"raftlab/internal/testutil"

@@ -11,12 +11,12 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/recording"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/report/page"
 	"raftlab/bench/internal/report/plot"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/recording"
 	"raftlab/bench/internal/study/all"
 	"raftlab/internal/simnet"
 )

@@ -6,8 +6,8 @@ import (
 
 	"github.com/prometheus/procfs"
 
-	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/results/warning"
+	"raftlab/internal/humanize"
 )
 
 // A run warns that the machine was noisy if it exceeds one of these fractions of its CPU time.

@@ -10,10 +10,10 @@ import (
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/lab/testbed"
-	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/param"
 	"raftlab/bench/internal/results/warning"
-	"raftlab/bench/internal/subprocess"
+	"raftlab/internal/subprocess"
 	"raftlab/kv/setting"
 )
 

@@ -6,9 +6,9 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/experiment"
-	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
+	"raftlab/internal/humanize"
 	"raftlab/kv/setting"
 )
 

@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/experiment"
-	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/param"
 	"raftlab/kv/setting"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/load"
-	"raftlab/bench/internal/param"
+	"raftlab/bench/internal/results/param"
 	"raftlab/internal/timer"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 )

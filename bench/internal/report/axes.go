@@ -5,10 +5,10 @@ import (
 	"maps"
 	"slices"
 
-	"raftlab/bench/internal/answer"
-	"raftlab/bench/internal/param"
+	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/xslices"
+	"raftlab/bench/internal/results/param"
+	"raftlab/internal/xslices"
 )
 
 // FullName names a variant by the settings that distinguish it within the whole run.

@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"slices"
 
-	"raftlab/bench/internal/answer"
-	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
+	"raftlab/internal/humanize"
 )
 
 // Conclusions returns what a report leads with: a verdict, a headline for the whole run, or else the

@@ -8,14 +8,14 @@ import (
 	"slices"
 	"strconv"
 
-	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/load"
-	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/param"
 	"raftlab/bench/internal/stats"
-	"raftlab/bench/internal/xslices"
+	"raftlab/internal/humanize"
+	"raftlab/internal/xslices"
 )
 
 // Conditions says what the variants of a run have in common, and how they were measured. A field is

@@ -3,9 +3,9 @@ package report
 import (
 	"slices"
 
-	"raftlab/bench/internal/answer"
-	"raftlab/bench/internal/param"
+	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/results/param"
 )
 
 // CurveOf returns the curve of a tuned setting on which all variants of a result lie, or nil.

@@ -3,10 +3,10 @@ package report
 import (
 	"strings"
 
-	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
+	"raftlab/internal/humanize"
 )
 
 // FormatDowntime formats a downtime. If some operation types of a mixed load were down for a

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"raftlab/bench/internal/design"
+	"raftlab/bench/internal/experiment/design"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/page"
 	"raftlab/bench/internal/results"

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"slices"
 
-	"raftlab/bench/internal/answer"
+	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/experiment"
-	"raftlab/bench/internal/param"
+	"raftlab/bench/internal/results/param"
 )
 
 // Heading says in plain words what sets a result apart from the others of its run, as in "2MiB values,

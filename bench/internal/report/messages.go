@@ -7,9 +7,9 @@ import (
 	"os"
 	"slices"
 
-	"raftlab/bench/internal/humanize"
-	"raftlab/bench/internal/recording"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/recording"
+	"raftlab/internal/humanize"
 )
 
 // RecordedTrial returns the trial whose messages were recorded for the variant with the given ID, or nil.

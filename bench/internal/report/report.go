@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"raftlab/bench/internal/answer"
+	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 )

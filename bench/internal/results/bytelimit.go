@@ -1,7 +1,7 @@
 package results
 
 import (
-	"raftlab/bench/internal/param"
+	"raftlab/bench/internal/results/param"
 	"raftlab/kv/setting"
 )
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"raftlab/bench/internal/xslices"
+	"raftlab/internal/xslices"
 )
 
 // Design is the question of a run: which variants are compared with each other, and by what. Package design

@@ -3,9 +3,9 @@ package results
 import (
 	"slices"
 
-	"raftlab/bench/internal/eventscript"
-	"raftlab/bench/internal/param"
-	"raftlab/bench/internal/xslices"
+	"raftlab/bench/internal/results/eventscript"
+	"raftlab/bench/internal/results/param"
+	"raftlab/internal/xslices"
 	"raftlab/kv/setting"
 )
 

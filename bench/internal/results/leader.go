@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"raftlab/bench/internal/humanize"
+	"raftlab/internal/humanize"
 )
 
 // Phase is a part of a trial.

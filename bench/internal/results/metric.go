@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"strings"
 
-	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/stats"
+	"raftlab/internal/humanize"
 )
 
 // Metric is a quantity that is computed for each trial and summarized over the repetitions of a

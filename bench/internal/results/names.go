@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
-	"raftlab/bench/internal/humanize"
-	"raftlab/bench/internal/param"
+	"raftlab/bench/internal/results/param"
+	"raftlab/internal/humanize"
 )
 
 // This file selects the settings that identify a variant. Package param prints them.

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"raftlab/bench/internal/load"
-	"raftlab/bench/internal/param"
-	"raftlab/bench/internal/xslices"
+	"raftlab/bench/internal/results/param"
+	"raftlab/internal/xslices"
 )
 
 // AllOperations can be used in place of an operation type to refer to all operations together.

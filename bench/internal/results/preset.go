@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/bench/internal/humanize"
-	"raftlab/bench/internal/option"
-	"raftlab/bench/internal/request"
+	"raftlab/bench/internal/results/option"
+	"raftlab/bench/internal/results/request"
+	"raftlab/internal/humanize"
 	"raftlab/internal/printable"
 	"raftlab/kv/setting"
 )

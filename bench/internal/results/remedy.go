@@ -5,9 +5,9 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/results/warning"
 	"raftlab/bench/internal/stats"
+	"raftlab/internal/humanize"
 )
 
 // LengthRemedy is the remedy for trials that were too short.

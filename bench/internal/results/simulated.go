@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"raftlab/bench/internal/param"
+	"raftlab/bench/internal/results/param"
 )
 
 // IsSimulated reports whether the variant's trials ran in virtual time.

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"raftlab/bench/internal/xslices"
+	"raftlab/internal/xslices"
 )
 
 // ResourceKind is a kind of resource that can limit throughput. The kinds other than CPUs are named by

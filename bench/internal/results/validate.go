@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"raftlab/bench/internal/xslices"
+	"raftlab/internal/xslices"
 )
 
 // maxRepetition bounds the repetition numbers that Read accepts. The analysis allocates one

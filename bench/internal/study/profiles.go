@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/analysis/cputime"
-	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/lab"
 	"raftlab/bench/internal/lab/profile"

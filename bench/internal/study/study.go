@@ -3,7 +3,7 @@ package study
 import (
 	"fmt"
 
-	"raftlab/bench/internal/answer"
+	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/cli"

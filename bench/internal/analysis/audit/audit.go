@@ -4,13 +4,13 @@ import (
 	"math"
 	"slices"
 
+	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/analysis/drift"
-	"raftlab/bench/internal/answer"
-	"raftlab/bench/internal/humanize"
-	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/param"
 	"raftlab/bench/internal/results/warning"
 	"raftlab/bench/internal/stats"
+	"raftlab/internal/humanize"
 )
 
 // Warnings returns the warnings of a run, the most serious first.

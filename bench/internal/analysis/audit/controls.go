@@ -3,7 +3,7 @@ package audit
 import (
 	"math"
 
-	"raftlab/bench/internal/answer"
+	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/warning"
 )

@@ -1,10 +1,10 @@
 package audit
 
 import (
-	"raftlab/bench/internal/eventscript"
-	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/eventscript"
 	"raftlab/bench/internal/results/warning"
+	"raftlab/internal/humanize"
 )
 
 func checkFailedTransfers(run *results.Run, v *results.Variant) (warning.Warning, bool) {

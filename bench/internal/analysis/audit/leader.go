@@ -1,10 +1,10 @@
 package audit
 
 import (
-	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/warning"
-	"raftlab/bench/internal/xslices"
+	"raftlab/internal/humanize"
+	"raftlab/internal/xslices"
 )
 
 // LeaderChangesAfterEvents returns the value for [answer.Summary.LeaderChanges].

@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"slices"
 
-	"raftlab/bench/internal/answer"
-	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/warning"
+	"raftlab/internal/humanize"
 )
 
 // The metrics of a variant describe its successful operations. This file counts what they leave

@@ -5,11 +5,11 @@ import (
 	"maps"
 	"slices"
 
-	"raftlab/bench/internal/humanize"
-	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/param"
 	"raftlab/bench/internal/results/warning"
-	"raftlab/bench/internal/xslices"
+	"raftlab/internal/humanize"
+	"raftlab/internal/xslices"
 )
 
 // checkInvalidTrials returns one warning for all measured trials that were excluded without having

@@ -6,9 +6,9 @@ import (
 	"math"
 	"slices"
 
-	"raftlab/bench/internal/answer"
+	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/xslices"
+	"raftlab/internal/xslices"
 )
 
 const (

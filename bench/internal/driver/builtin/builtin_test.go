@@ -13,7 +13,7 @@ import (
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/driver/builtin"
 	"raftlab/bench/internal/load"
-	"raftlab/bench/internal/param"
+	"raftlab/bench/internal/results/param"
 	"raftlab/bench/internal/testsupport/clustertest"
 	"raftlab/internal/clienttest"
 	"raftlab/internal/testutil"

@@ -12,8 +12,8 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/driver"
-	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/param"
 	"raftlab/internal/dial"
 	"raftlab/internal/metric"
 	"raftlab/kv/node"

@@ -12,7 +12,7 @@ import (
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/load"
-	"raftlab/bench/internal/param"
+	"raftlab/bench/internal/results/param"
 	"raftlab/bench/internal/testsupport/clustertest"
 	"raftlab/kv/node"
 )

@@ -16,7 +16,7 @@ import (
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/driver/builtin"
 	"raftlab/bench/internal/load"
-	"raftlab/bench/internal/param"
+	"raftlab/bench/internal/results/param"
 	"raftlab/internal/testutil"
 	"raftlab/kv/client"
 	"raftlab/kv/node"

@@ -10,7 +10,7 @@ import (
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/driver/builtin"
 	"raftlab/bench/internal/load"
-	"raftlab/bench/internal/param"
+	"raftlab/bench/internal/results/param"
 	"raftlab/bench/internal/testsupport/clustertest"
 )
 

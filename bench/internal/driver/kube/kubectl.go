@@ -9,7 +9,7 @@ import (
 	"os/exec"
 	"slices"
 
-	"raftlab/bench/internal/subprocess"
+	"raftlab/internal/subprocess"
 )
 
 // kubectlCommand returns a kubectl command and the tail of its standard error. The command is killed

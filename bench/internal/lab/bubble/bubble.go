@@ -19,7 +19,7 @@ import (
 	"runtime"
 	"time"
 
-	"raftlab/bench/internal/subprocess"
+	"raftlab/internal/subprocess"
 )
 
 const (

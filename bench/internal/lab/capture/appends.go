@@ -1,8 +1,8 @@
 package capture
 
 import (
-	"raftlab/bench/internal/recording"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/recording"
 )
 
 // CountAppends says how the writes of a recording were batched and split.

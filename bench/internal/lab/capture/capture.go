@@ -9,8 +9,8 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/load"
-	"raftlab/bench/internal/recording"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/recording"
 	labv1 "raftlab/proto/raftlab/lab/v1"
 )
 

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"raftlab/bench/internal/load"
-	"raftlab/bench/internal/recording"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/recording"
 	labv1 "raftlab/proto/raftlab/lab/v1"
 )
 

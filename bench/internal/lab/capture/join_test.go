@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/recording"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/recording"
 	labv1 "raftlab/proto/raftlab/lab/v1"
 )
 

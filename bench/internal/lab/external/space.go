@@ -11,9 +11,9 @@ import (
 	"google.golang.org/grpc"
 
 	"raftlab/bench/internal/experiment"
-	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
+	"raftlab/internal/humanize"
 	"raftlab/kv/client"
 	"raftlab/kv/setting"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"

@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/eventscript"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/lab/lag"
 	"raftlab/bench/internal/lab/testbed"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/eventscript"
 	"raftlab/bench/internal/results/warning"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 )

@@ -10,9 +10,9 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"raftlab/bench/internal/driver"
-	"raftlab/bench/internal/eventscript"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/eventscript"
 )
 
 // openLoopCompletions returns the completions of an open loop against a server that responds

@@ -8,13 +8,13 @@ import (
 	"sync"
 	"time"
 
-	"raftlab/bench/internal/eventscript"
 	"raftlab/bench/internal/experiment"
-	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/lab/lag"
 	"raftlab/bench/internal/lab/testbed"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/eventscript"
 	"raftlab/internal/dial"
+	"raftlab/internal/humanize"
 	"raftlab/internal/timer"
 )
 

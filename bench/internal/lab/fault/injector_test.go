@@ -11,11 +11,11 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/driver/builtin"
-	"raftlab/bench/internal/eventscript"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/lab/lag"
 	"raftlab/bench/internal/lab/testbed"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/eventscript"
 	"raftlab/bench/internal/testsupport/clustertest"
 	"raftlab/kv/node"
 	kvv1 "raftlab/proto/raftlab/kv/v1"

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/eventscript"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/lab/testbed"
+	"raftlab/bench/internal/results/eventscript"
 	"raftlab/kv/node"
 )
 

@@ -13,9 +13,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/eventscript"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/eventscript"
 	"raftlab/bench/internal/testsupport/clustertest"
 	"raftlab/internal/testutil"
 	"raftlab/kv/node"

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/eventscript"
+	"raftlab/bench/internal/results/eventscript"
 )
 
 // step is a step of a script with the state of its execution.

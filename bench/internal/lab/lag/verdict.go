@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/warning"
+	"raftlab/internal/humanize"
 )
 
 const (

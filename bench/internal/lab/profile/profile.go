@@ -20,10 +20,10 @@ import (
 	"time"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/analysis/cpuprofile"
 	"raftlab/bench/internal/lab/generator"
 	"raftlab/bench/internal/lab/testbed"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/cpuprofile"
 	"raftlab/bench/internal/results/rundir"
 	"raftlab/bench/internal/results/warning"
 	"raftlab/internal/process"

@@ -20,8 +20,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/analysis/cpuprofile"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/cpuprofile"
 	"raftlab/bench/internal/results/rundir"
 	"raftlab/internal/process"
 )

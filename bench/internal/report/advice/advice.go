@@ -3,13 +3,13 @@ package advice
 import (
 	"fmt"
 
-	"raftlab/bench/internal/answer"
-	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
-	"raftlab/bench/internal/xslices"
+	"raftlab/internal/humanize"
+	"raftlab/internal/xslices"
 )
 
 // This file words the advice of a [answer.Result]. It compares nothing itself.

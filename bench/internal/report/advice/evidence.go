@@ -5,13 +5,13 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/bench/internal/answer"
-	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
-	"raftlab/bench/internal/xslices"
+	"raftlab/internal/humanize"
+	"raftlab/internal/xslices"
 )
 
 // A conclusion quotes one comparison, without its interval. The tables have the rest.

@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"slices"
 
-	"raftlab/bench/internal/humanize"
-	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/results/param"
+	"raftlab/internal/humanize"
 )
 
 // caveats returns what limits the results of one side, which has the given index in each pair.

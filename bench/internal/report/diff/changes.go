@@ -5,13 +5,13 @@ import (
 	"maps"
 	"slices"
 
-	"raftlab/bench/internal/answer"
-	"raftlab/bench/internal/humanize"
-	"raftlab/bench/internal/param"
+	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/report/tables"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/param"
+	"raftlab/internal/humanize"
 )
 
 // costMetrics are compared even where the reports have them only among the details.

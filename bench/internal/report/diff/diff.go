@@ -10,12 +10,12 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/report/profiles"
 	"raftlab/bench/internal/results"
+	"raftlab/internal/humanize"
 	"raftlab/internal/printable"
 )
 

@@ -7,13 +7,13 @@ import (
 	"slices"
 	"strconv"
 
-	"raftlab/bench/internal/humanize"
-	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/xslices"
+	"raftlab/bench/internal/results/param"
+	"raftlab/internal/humanize"
+	"raftlab/internal/xslices"
 )
 
 // difference is a setting or another condition that has different values in A and B.

@@ -6,13 +6,13 @@ import (
 	"path/filepath"
 	"slices"
 
-	"raftlab/bench/internal/answer"
-	"raftlab/bench/internal/humanize"
-	"raftlab/bench/internal/param"
+	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/xslices"
+	"raftlab/bench/internal/results/param"
+	"raftlab/internal/humanize"
+	"raftlab/internal/xslices"
 	"raftlab/kv/setting"
 )
 

@@ -1,7 +1,7 @@
 package diff
 
 import (
-	"raftlab/bench/internal/answer/stage"
+	"raftlab/bench/internal/analysis/answer/stage"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/tables"
 )

@@ -3,8 +3,8 @@ package doc
 import (
 	"html/template"
 
-	"raftlab/bench/internal/humanize"
-	"raftlab/bench/internal/xslices"
+	"raftlab/internal/humanize"
+	"raftlab/internal/xslices"
 )
 
 // Block is a part of a section. The types of this package that implement it are used as values, not

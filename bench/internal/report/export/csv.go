@@ -11,12 +11,12 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/bench/internal/answer"
+	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/xslices"
 	"raftlab/internal/printable"
+	"raftlab/internal/xslices"
 )
 
 // csvRow is a variant together with its run.

@@ -4,14 +4,14 @@ import (
 	"fmt"
 	"slices"
 
-	"raftlab/bench/internal/answer"
-	"raftlab/bench/internal/param"
+	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/advice"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/report/plot"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/param"
 	"raftlab/bench/internal/results/warning"
 	"raftlab/bench/internal/stats"
 )

@@ -3,10 +3,10 @@ package findings
 import (
 	"slices"
 
-	"raftlab/bench/internal/answer"
+	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
-	"raftlab/bench/internal/xslices"
+	"raftlab/internal/xslices"
 )
 
 // comparisonStats chooses the large numbers of a comparison's page.

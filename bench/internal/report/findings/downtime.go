@@ -3,15 +3,15 @@ package findings
 import (
 	"fmt"
 
-	"raftlab/bench/internal/answer"
-	"raftlab/bench/internal/eventscript"
-	"raftlab/bench/internal/humanize"
-	"raftlab/bench/internal/param"
+	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/advice"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/eventscript"
+	"raftlab/bench/internal/results/param"
 	"raftlab/bench/internal/stats"
+	"raftlab/internal/humanize"
 )
 
 // downtimeHeadline states the downtime of a result's deciding pair, or else of each variant, and the fault if

@@ -4,12 +4,12 @@ import (
 	"fmt"
 	"math"
 
-	"raftlab/bench/internal/answer"
-	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
+	"raftlab/internal/humanize"
 )
 
 // minSuggestedRepetitions is the number of repetitions with which a regression gate can rule out

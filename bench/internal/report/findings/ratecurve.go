@@ -5,17 +5,17 @@ import (
 	"fmt"
 	"slices"
 
-	"raftlab/bench/internal/answer"
-	"raftlab/bench/internal/humanize"
-	"raftlab/bench/internal/param"
+	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/report/plot"
 	"raftlab/bench/internal/report/tables"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/param"
 	"raftlab/bench/internal/results/warning"
 	"raftlab/bench/internal/stats"
+	"raftlab/internal/humanize"
 )
 
 // OfRateCurve words the run of a curve of rates.

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/answer"
+	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/report/findings"
 	"raftlab/bench/internal/results/warning"
 	"raftlab/bench/internal/testsupport/reporttest"

@@ -7,16 +7,16 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/bench/internal/answer"
-	"raftlab/bench/internal/humanize"
-	"raftlab/bench/internal/param"
+	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/report/tables"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/param"
 	"raftlab/bench/internal/stats"
-	"raftlab/bench/internal/xslices"
+	"raftlab/internal/humanize"
+	"raftlab/internal/xslices"
 )
 
 // storesTable has a row for each configuration of a store, starting with the baseline, and a column

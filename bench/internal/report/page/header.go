@@ -4,12 +4,12 @@ import (
 	"fmt"
 	"time"
 
-	"raftlab/bench/internal/humanize"
-	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/param"
+	"raftlab/internal/humanize"
 )
 
 // describeHardware says what ran on how many cores, and what was simulated.

@@ -11,7 +11,7 @@ import (
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/profiles"
-	"raftlab/bench/internal/request"
+	"raftlab/bench/internal/results/request"
 	"raftlab/bench/internal/results/warning"
 	"raftlab/internal/printable"
 )

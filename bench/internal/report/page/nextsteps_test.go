@@ -8,8 +8,8 @@ import (
 
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/page"
-	"raftlab/bench/internal/request"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/request"
 	"raftlab/bench/internal/results/warning"
 )
 

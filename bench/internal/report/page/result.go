@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"slices"
 
-	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
+	"raftlab/internal/humanize"
 )
 
 // ResultID is the ID of the section with the result of a run.

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"strings"
 
-	"raftlab/bench/internal/answer"
+	"raftlab/bench/internal/analysis/answer"
 )
 
 // OrBaseline returns a variant's name for use in a sentence. Only a baseline can have none.

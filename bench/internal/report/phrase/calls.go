@@ -3,7 +3,7 @@ package phrase
 import (
 	"slices"
 
-	"raftlab/bench/internal/param"
+	"raftlab/bench/internal/results/param"
 )
 
 // CallMode has the words for one value of the calls setting.

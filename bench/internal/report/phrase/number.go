@@ -6,10 +6,10 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/bench/internal/answer"
-	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
+	"raftlab/internal/humanize"
 )
 
 // CILabel labels a confidence interval. If a result has several, they hold simultaneously at this

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"unicode"
 
-	"raftlab/bench/internal/xslices"
+	"raftlab/internal/xslices"
 )
 
 // Join joins the parts that are not empty.

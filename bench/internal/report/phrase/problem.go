@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"math"
 
-	"raftlab/bench/internal/answer"
-	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
+	"raftlab/internal/humanize"
 	"raftlab/kv/setting"
 )
 

@@ -3,9 +3,9 @@ package phrase
 import (
 	"fmt"
 
-	"raftlab/bench/internal/answer"
-	"raftlab/bench/internal/answer/stage"
-	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/analysis/answer"
+	"raftlab/bench/internal/analysis/answer/stage"
+	"raftlab/internal/humanize"
 )
 
 // stageInfo holds the wording for a stage.

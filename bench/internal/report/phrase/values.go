@@ -3,8 +3,8 @@ package phrase
 import (
 	"fmt"
 
-	"raftlab/bench/internal/humanize"
-	"raftlab/bench/internal/param"
+	"raftlab/bench/internal/results/param"
+	"raftlab/internal/humanize"
 )
 
 // ValueSizes names the values of a variant's load: "256 B values", or "256 B values (98%) and 1 MiB values (2%)".

@@ -3,11 +3,11 @@ package plot
 import (
 	"slices"
 
-	"raftlab/bench/internal/answer"
-	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/stats"
+	"raftlab/internal/humanize"
 )
 
 // describeLoop says whether variants ran in a closed or an open loop.

@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"slices"
 
-	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
+	"raftlab/internal/humanize"
 )
 
 // minLagAxisNs is the least that the y axis of a lag chart covers, so that noise looks like noise.

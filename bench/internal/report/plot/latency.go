@@ -5,13 +5,13 @@ import (
 	"math"
 	"strconv"
 
-	"raftlab/bench/internal/answer"
-	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
+	"raftlab/internal/humanize"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/xslices"
+	"raftlab/internal/xslices"
 )
 
 // minChartPoints is the number of points below which a chart says no more than a table.

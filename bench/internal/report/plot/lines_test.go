@@ -9,14 +9,14 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/design"
-	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/experiment/design"
 	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/report/plot"
 	"raftlab/bench/internal/stats"
 	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/testsupport/reporttest"
 	"raftlab/bench/internal/testsupport/runtest"
+	"raftlab/internal/humanize"
 )
 
 // A load sweep gets a chart, with each marker at the position of its value.

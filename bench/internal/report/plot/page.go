@@ -5,7 +5,7 @@ import (
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/xslices"
+	"raftlab/internal/xslices"
 )
 
 // Latency plots the distribution of the latency, how it depends on the load, and its stages.

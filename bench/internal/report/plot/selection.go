@@ -5,13 +5,13 @@ import (
 	"math"
 	"slices"
 
-	"raftlab/bench/internal/answer"
-	"raftlab/bench/internal/param"
+	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/xslices"
+	"raftlab/bench/internal/results/param"
+	"raftlab/internal/xslices"
 )
 
 // minGroupVariants is the number of variants from which one result is enough to fill a chart.

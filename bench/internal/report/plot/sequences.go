@@ -1,15 +1,15 @@
 package plot
 
 import (
-	"raftlab/bench/internal/answer"
-	"raftlab/bench/internal/param"
+	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/report/sequence"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/xslices"
+	"raftlab/bench/internal/results/param"
+	"raftlab/internal/xslices"
 )
 
 // SequenceSection shows the recorded messages, and says where to see all of them. It warns of a recording that

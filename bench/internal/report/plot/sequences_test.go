@@ -9,9 +9,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/recording"
 	"raftlab/bench/internal/report/plot"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/recording"
 	"raftlab/bench/internal/results/rundir"
 	"raftlab/bench/internal/testsupport/reporttest"
 	"raftlab/bench/internal/testsupport/runtest"

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"slices"
 
-	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/xslices"
+	"raftlab/internal/humanize"
+	"raftlab/internal/xslices"
 )
 
 // minFsyncScaleNs is the least that the height of a lane stands for, so that noise looks like noise.

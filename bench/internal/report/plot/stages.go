@@ -4,13 +4,13 @@ import (
 	"fmt"
 	"slices"
 
-	"raftlab/bench/internal/answer"
-	"raftlab/bench/internal/answer/stage"
-	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/analysis/answer"
+	"raftlab/bench/internal/analysis/answer/stage"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/report/phrase"
-	"raftlab/bench/internal/xslices"
+	"raftlab/internal/humanize"
+	"raftlab/internal/xslices"
 )
 
 // stageCharts returns a chart for each path and each subset of the requests whose stages are

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"raftlab/bench/internal/answer/stage"
+	"raftlab/bench/internal/analysis/answer/stage"
 	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/report/plot"

@@ -14,14 +14,14 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/bench/internal/analysis/cpuprofile"
-	"raftlab/bench/internal/answer"
-	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/cpuprofile"
+	"raftlab/internal/humanize"
 )
 
 // These limits bound the size of a page. A frame typically takes 250 bytes.

@@ -9,12 +9,12 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/bench/internal/answer"
-	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
+	"raftlab/internal/humanize"
 )
 
 // SectionID is the ID of [Section], by which other documents select it from a page.

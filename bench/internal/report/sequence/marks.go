@@ -6,10 +6,10 @@ import (
 	"math"
 	"strings"
 
-	"raftlab/bench/internal/humanize"
-	"raftlab/bench/internal/recording"
 	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/results/recording"
+	"raftlab/internal/humanize"
 )
 
 // The colors of marks. Large and small writes, which matter most, are blue and orange, because color-blind

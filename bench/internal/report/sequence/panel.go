@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/bench/internal/eventscript"
-	"raftlab/bench/internal/recording"
 	"raftlab/bench/internal/report/doc/chart"
-	"raftlab/bench/internal/xslices"
+	"raftlab/bench/internal/results/eventscript"
+	"raftlab/bench/internal/results/recording"
+	"raftlab/internal/xslices"
 )
 
 // minStepShare is the share of a latency below which a step is not worth a row.

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/bench/internal/recording"
 	"raftlab/bench/internal/report/doc/chart"
-	"raftlab/bench/internal/xslices"
+	"raftlab/bench/internal/results/recording"
+	"raftlab/internal/xslices"
 )
 
 // path is what a request waited for. It is empty if the recording does not tell, as for a request that failed.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"raftlab/bench/internal/recording"
+	"raftlab/bench/internal/results/recording"
 )
 
 // script builds a recording around one request, which node 1 serves as the leader. Times are in milliseconds.

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/bench/internal/param"
-	"raftlab/bench/internal/recording"
 	"raftlab/bench/internal/report/doc/chart"
-	"raftlab/bench/internal/xslices"
+	"raftlab/bench/internal/results/param"
+	"raftlab/bench/internal/results/recording"
+	"raftlab/internal/xslices"
 )
 
 // The types of the messages that confirm a read, in their order.

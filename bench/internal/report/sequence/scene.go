@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/bench/internal/humanize"
-	"raftlab/bench/internal/recording"
-	"raftlab/bench/internal/xslices"
+	"raftlab/bench/internal/results/recording"
+	"raftlab/internal/humanize"
+	"raftlab/internal/xslices"
 )
 
 // scene is the part of a recording that one panel is about.

@@ -13,9 +13,9 @@ import (
 	"cmp"
 	"slices"
 
-	"raftlab/bench/internal/recording"
 	"raftlab/bench/internal/report/doc/chart"
-	"raftlab/bench/internal/xslices"
+	"raftlab/bench/internal/results/recording"
+	"raftlab/internal/xslices"
 )
 
 const (

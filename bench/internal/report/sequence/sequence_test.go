@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/recording"
 	"raftlab/bench/internal/report/doc/chart"
+	"raftlab/bench/internal/results/recording"
 )
 
 const ms = time.Millisecond

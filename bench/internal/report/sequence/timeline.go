@@ -5,11 +5,11 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/bench/internal/humanize"
-	"raftlab/bench/internal/param"
-	"raftlab/bench/internal/recording"
 	"raftlab/bench/internal/report/doc/chart"
-	"raftlab/bench/internal/xslices"
+	"raftlab/bench/internal/results/param"
+	"raftlab/bench/internal/results/recording"
+	"raftlab/internal/humanize"
+	"raftlab/internal/xslices"
 )
 
 // waitLabels name the time between two recorded events. The second applies if the node's WAL holds the request up.

@@ -5,10 +5,10 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/bench/internal/param"
-	"raftlab/bench/internal/recording"
 	"raftlab/bench/internal/report/doc/chart"
-	"raftlab/bench/internal/xslices"
+	"raftlab/bench/internal/results/param"
+	"raftlab/bench/internal/results/recording"
+	"raftlab/internal/xslices"
 )
 
 // replication is how the log entry of a write reached a quorum.

@@ -5,12 +5,12 @@ import (
 	"maps"
 	"slices"
 
-	"raftlab/bench/internal/answer"
+	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/report/plot"
-	"raftlab/bench/internal/xslices"
+	"raftlab/internal/xslices"
 )
 
 // CurvesSection has a table for each curve that the brief report shows.

@@ -3,14 +3,14 @@ package tables
 import (
 	"cmp"
 
-	"raftlab/bench/internal/answer"
-	"raftlab/bench/internal/answer/stage"
-	"raftlab/bench/internal/param"
+	"raftlab/bench/internal/analysis/answer"
+	"raftlab/bench/internal/analysis/answer/stage"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/report/plot"
 	"raftlab/bench/internal/report/profiles"
+	"raftlab/bench/internal/results/param"
 )
 
 // variantDetails returns what the page shows when a variant's row is expanded.

@@ -4,7 +4,7 @@ import (
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/xslices"
+	"raftlab/internal/xslices"
 )
 
 // joinMetrics are the rates at which a joining node caught up.

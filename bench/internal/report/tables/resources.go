@@ -7,14 +7,14 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/bench/internal/answer"
-	"raftlab/bench/internal/humanize"
-	"raftlab/bench/internal/param"
+	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/xslices"
+	"raftlab/bench/internal/results/param"
+	"raftlab/internal/humanize"
+	"raftlab/internal/xslices"
 )
 
 // ResourcesSection shows on the page how busy the resources were, and which limits were hit.

@@ -3,13 +3,13 @@ package tables
 import (
 	"maps"
 
-	"raftlab/bench/internal/answer"
-	"raftlab/bench/internal/humanize"
-	"raftlab/bench/internal/param"
+	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
-	"raftlab/bench/internal/xslices"
+	"raftlab/bench/internal/results/param"
+	"raftlab/internal/humanize"
+	"raftlab/internal/xslices"
 	"raftlab/kv/setting"
 )
 

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/param"
 )
 
 // writeBenchfmt writes the valid measured trials of a run in the Go benchmark format, which

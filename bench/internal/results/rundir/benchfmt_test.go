@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/perf/benchfmt"
 
-	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/param"
 )
 
 func benchfmtText(t *testing.T, run *results.Run) string {

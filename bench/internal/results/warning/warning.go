@@ -18,8 +18,8 @@ import (
 	"strings"
 	"text/template"
 
-	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/stats"
+	"raftlab/internal/humanize"
 )
 
 // Warning is a reason to doubt the metrics of a run, or something else that its reader must know.

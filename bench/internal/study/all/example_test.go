@@ -3,7 +3,7 @@ package all_test
 import (
 	"fmt"
 
-	"raftlab/bench/internal/design"
+	"raftlab/bench/internal/experiment/design"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study/all"
 )

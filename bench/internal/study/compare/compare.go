@@ -7,9 +7,9 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/analysis/cputime"
-	"raftlab/bench/internal/answer"
-	"raftlab/bench/internal/judge"
+	"raftlab/bench/internal/analysis/judge"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/findings"
 	"raftlab/bench/internal/results"

@@ -8,10 +8,10 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/command/resolve"
 	"raftlab/bench/internal/experiment"
-	"raftlab/bench/internal/request"
-	"raftlab/bench/internal/resolve"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/request"
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/study/explain"

@@ -4,7 +4,7 @@
 package explain
 
 import (
-	"raftlab/bench/internal/answer"
+	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/lab"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/findings"

@@ -4,9 +4,9 @@ import (
 	"math"
 
 	"raftlab/bench/internal/analysis"
-	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
+	"raftlab/internal/humanize"
 )
 
 // describeTrial says what the only trial of a change has shown: "batching=none: throughput -41% (one trial)".

@@ -6,7 +6,7 @@ import (
 	"raftlab/bench/internal/lab"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study"
-	"raftlab/bench/internal/xslices"
+	"raftlab/internal/xslices"
 )
 
 // round is the study of one round of a screening. It gives one trial to each variant that has none.

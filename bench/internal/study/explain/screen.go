@@ -11,11 +11,11 @@ import (
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/lab"
-	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/param"
 	"raftlab/bench/internal/stats"
 	"raftlab/bench/internal/study"
-	"raftlab/bench/internal/xslices"
+	"raftlab/internal/xslices"
 	"raftlab/kv/setting"
 )
 

@@ -5,8 +5,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/analysis/audit"
-	"raftlab/bench/internal/answer"
 	"raftlab/bench/internal/testsupport/runtest"
 )
 

@@ -5,10 +5,10 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/analysis"
-	"raftlab/bench/internal/answer"
+	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
-	"raftlab/bench/internal/xslices"
+	"raftlab/internal/xslices"
 )
 
 // Evaluate tests the variants of a run against its MaxRegression. A build passes only if it passes

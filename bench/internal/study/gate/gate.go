@@ -5,8 +5,8 @@ package gate
 import (
 	"errors"
 
-	"raftlab/bench/internal/answer"
-	"raftlab/bench/internal/judge"
+	"raftlab/bench/internal/analysis/answer"
+	"raftlab/bench/internal/analysis/judge"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/findings"
 	"raftlab/bench/internal/results"

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/design"
+	"raftlab/bench/internal/experiment/design"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/page"
 	"raftlab/bench/internal/results"

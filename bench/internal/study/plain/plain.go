@@ -8,7 +8,7 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/analysis"
-	"raftlab/bench/internal/answer"
+	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/lab"
 	"raftlab/bench/internal/lab/profile"
 	"raftlab/bench/internal/report"

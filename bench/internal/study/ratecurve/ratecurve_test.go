@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/answer"
-	"raftlab/bench/internal/design"
+	"raftlab/bench/internal/analysis/answer"
+	"raftlab/bench/internal/experiment/design"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/export"
 	"raftlab/bench/internal/report/page"

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/xslices"
+	"raftlab/internal/xslices"
 )
 
 // The package comments say who knows what. This file enforces each such claim. Packages are named by their
@@ -23,6 +23,7 @@ const internalRoot = "raftlab/bench/internal/"
 
 var (
 	estimators = []string{"analysis", "analysis/audit", "analysis/cputime", "analysis/drift"}
+	record     = []string{"results", "results/rundir", "results/warning"}
 	inputs     = []string{"os", "os/exec", "io", "io/fs", "net", "net/http", "results/rundir"}
 )
 
@@ -36,13 +37,13 @@ var importClaims = []struct {
 	{
 		claim:      "a report cannot estimate, judge or measure",
 		packages:   []string{"report/..."},
-		forbidden:  append([]string{"judge", "lab/...", "study/..."}, estimators...),
+		forbidden:  append([]string{"analysis/judge", "lab/...", "study/..."}, estimators...),
 		indirectly: true,
 	},
 	{
 		claim:     "the pages about several runs have them analyzed, and compare nothing themselves",
-		packages:  []string{"overview", "resultspage/...", "view"},
-		forbidden: []string{"analysis/...", "judge", "lab/..."},
+		packages:  []string{"command/overview", "command/resultspage/...", "command/view"},
+		forbidden: append([]string{"analysis/judge", "lab/...", "results/cpuprofile"}, estimators...),
 	},
 	{
 		claim:     "some parts of a report have no run to look at",
@@ -52,51 +53,51 @@ var importClaims = []struct {
 	{
 		claim:     "the choice of the requests in a diagram depends only on the recordings",
 		packages:  []string{"report/sequence"},
-		forbidden: []string{"answer/...", "results/..."},
+		forbidden: append([]string{"analysis/..."}, record...),
 	},
 	{
 		claim:     "the summary of the CPU profiles reads none itself",
 		packages:  []string{"analysis/cputime"},
-		forbidden: []string{"analysis/cpuprofile"},
+		forbidden: []string{"results/cpuprofile"},
 	},
 	{
 		claim:      "a document knows nothing about runs",
 		packages:   []string{"report/doc/..."},
-		forbidden:  []string{"answer/...", "param", "recording", "results/..."},
+		forbidden:  []string{"analysis/...", "results/..."},
 		indirectly: true,
 	},
 	{
 		claim:      "the answer consists of plain values",
-		packages:   []string{"answer/..."},
-		forbidden:  []string{"analysis/...", "judge", "report/..."},
+		packages:   []string{"analysis/answer/..."},
+		forbidden:  append([]string{"analysis/judge", "report/...", "results/cpuprofile"}, estimators...),
 		indirectly: true,
 	},
 	{
 		claim:      "the analysis neither groups variants nor gives advice",
-		packages:   []string{"analysis/..."},
-		forbidden:  []string{"design", "experiment/...", "judge", "report/...", "study/..."},
+		packages:   estimators,
+		forbidden:  []string{"analysis/judge", "experiment/...", "report/...", "study/..."},
 		indirectly: true,
 	},
 	{
 		claim:     "the judge words nothing",
-		packages:  []string{"judge"},
-		forbidden: []string{"humanize", "report/..."},
+		packages:  []string{"analysis/judge"},
+		forbidden: []string{"raftlab/internal/humanize", "report/..."},
 	},
 	{
 		claim:     "the way from a recorded run to its answer has no I/O",
-		packages:  append([]string{"answer/...", "design", "judge", "param", "results", "results/warning"}, estimators...),
+		packages:  []string{"analysis/...", "experiment/design", "results", "results/param", "results/warning"},
 		forbidden: inputs,
 	},
 	{
 		claim:      "the record and the design need no analysis",
-		packages:   []string{"design", "results/..."},
-		forbidden:  []string{"analysis/...", "answer/...", "judge", "lab/..."},
+		packages:   []string{"experiment/design", "results/..."},
+		forbidden:  []string{"analysis/...", "lab/..."},
 		indirectly: true,
 	},
 	{
 		claim:      "the lab measures, and never knows why",
 		packages:   []string{"lab/..."},
-		forbidden:  append([]string{"answer/...", "judge", "report/...", "study/..."}, estimators...),
+		forbidden:  []string{"analysis/...", "report/...", "study/..."},
 		indirectly: true,
 	},
 	{
@@ -106,14 +107,14 @@ var importClaims = []struct {
 	},
 	{
 		claim:      "planning an experiment needs no study",
-		packages:   []string{"driver/...", "experiment/...", "load", "request"},
+		packages:   []string{"driver/...", "experiment/...", "load", "results/request"},
 		forbidden:  []string{"study/..."},
 		indirectly: true,
 	},
 	{
 		claim:     "resolving a request starts nothing",
-		packages:  []string{"resolve"},
-		forbidden: []string{"lab/...", "os/exec", "subprocess"},
+		packages:  []string{"command/resolve"},
+		forbidden: []string{"lab/...", "os/exec", "raftlab/internal/subprocess"},
 	},
 }
 
@@ -167,7 +168,7 @@ var sourceClaims = []struct {
 	{
 		claim:   "what presents an answer calls no estimator",
 		pattern: `\bstats\.[A-Z]\w*\(`,
-		within:  []string{"answer/...", "overview", "report/...", "resultspage/...", "view"},
+		within:  []string{"analysis/answer/...", "command/overview", "command/resultspage/...", "command/view", "report/..."},
 		except:  "stats.UpperMedian(", // of the lengths of the trials
 	},
 	{
@@ -178,18 +179,18 @@ var sourceClaims = []struct {
 	{
 		claim:   "only the design groups variants",
 		pattern: `results\.(Design|Group)\{`,
-		allowed: []string{"design"},
+		allowed: []string{"experiment/design"},
 	},
 	{
 		claim:   "only the judge gives advice and chooses the deciding pair",
 		pattern: `answer\.Judgment\{|\.(Advice|Judgment|Pair|Remedy) = |\.Best = \S+`,
-		allowed: []string{"judge"},
+		allowed: []string{"analysis/judge"},
 		except:  `.Best = ""`, // JSON omits a Best that is no advice
 	},
 	{
 		claim:   "only the plan and the choice of the study depend on the kind of a run",
 		pattern: `results\.Run(Load|Comparison|RateCurve|Gate|Explanation)\b`,
-		allowed: []string{"design", "experiment", "resolve", "study/all", "study/ratecurve"},
+		allowed: []string{"experiment/design", "experiment", "command/resolve", "study/all", "study/ratecurve"},
 	},
 	{
 		claim:   "settings are read through package param, and not by a literal",
@@ -208,7 +209,7 @@ func TestSourcesFollowThePackageComments(t *testing.T) {
 		return err
 	})
 	require.NoError(t, err)
-	require.Contains(t, sources, "judge/pair.go")
+	require.Contains(t, sources, "analysis/judge/pair.go")
 
 	for _, c := range sourceClaims {
 		pattern := regexp.MustCompile(c.pattern)

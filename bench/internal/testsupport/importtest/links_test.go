@@ -18,10 +18,7 @@ func TestAnalysisDoesNotLinkTheServer(t *testing.T) {
 	out, err := exec.CommandContext(t.Context(), "go", "list", "-deps", "-test",
 		"-f", `{{.ImportPath}}:{{join .Imports " "}}`,
 		"raftlab/bench/internal/analysis/...",
-		"raftlab/bench/internal/answer/...",
-		"raftlab/bench/internal/param",
-		"raftlab/bench/internal/design",
-		"raftlab/bench/internal/judge",
+		"raftlab/bench/internal/experiment/design",
 		"raftlab/bench/internal/report/doc",
 		"raftlab/bench/internal/report/doc/chart",
 		"raftlab/bench/internal/lab/history",
@@ -42,7 +39,7 @@ func TestOnlyTheCommandParsesFlags(t *testing.T) {
 	out, err := exec.CommandContext(t.Context(), "go", "list",
 		"-f", `{{.ImportPath}}:{{join .Imports " "}}`, "raftlab/bench/internal/...").CombinedOutput()
 	require.NoError(t, err, "%s", out)
-	require.Contains(t, string(out), "raftlab/bench/internal/resolve:")
+	require.Contains(t, string(out), "raftlab/bench/internal/command/resolve:")
 	for line := range strings.Lines(string(out)) {
 		assert.NotContains(t, line, "github.com/spf13/")
 	}

@@ -17,8 +17,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/answer"
-	"raftlab/bench/internal/answer/stage"
+	"raftlab/bench/internal/analysis/answer"
+	"raftlab/bench/internal/analysis/answer/stage"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/rundir"
 	"raftlab/bench/internal/results/warning"

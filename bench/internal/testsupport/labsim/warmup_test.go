@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/answer"
+	"raftlab/bench/internal/analysis/answer"
 	"raftlab/internal/testutil"
 )
 

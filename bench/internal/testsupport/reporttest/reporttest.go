@@ -4,11 +4,11 @@ package reporttest
 import (
 	"strings"
 
-	"raftlab/bench/internal/answer/stage"
-	"raftlab/bench/internal/design"
-	"raftlab/bench/internal/eventscript"
+	"raftlab/bench/internal/analysis/answer/stage"
+	"raftlab/bench/internal/experiment/design"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/eventscript"
 	"raftlab/bench/internal/stats"
 	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/testsupport/runtest"

@@ -12,9 +12,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/param"
-	"raftlab/bench/internal/request"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/param"
+	"raftlab/bench/internal/results/request"
 	"raftlab/bench/internal/results/rundir"
 )
 

@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/analysis"
-	"raftlab/bench/internal/answer"
-	"raftlab/bench/internal/design"
-	"raftlab/bench/internal/judge"
+	"raftlab/bench/internal/analysis/answer"
+	"raftlab/bench/internal/analysis/judge"
+	"raftlab/bench/internal/experiment/design"
 	"raftlab/bench/internal/results"
 )
 

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"raftlab/bench/internal/load"
-	"raftlab/bench/internal/param"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/param"
 )
 
 // Throughputs holds the ops/s of each variant in each repetition. NaN stands for an invalid trial.

@@ -5,9 +5,9 @@ import (
 	"math"
 	"strings"
 
-	"raftlab/bench/internal/design"
-	"raftlab/bench/internal/param"
+	"raftlab/bench/internal/experiment/design"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/param"
 	"raftlab/bench/internal/results/warning"
 )
 

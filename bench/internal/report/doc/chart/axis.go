@@ -7,7 +7,7 @@ import (
 
 	"github.com/aclements/go-moremath/scale"
 
-	"raftlab/bench/internal/xslices"
+	"raftlab/internal/xslices"
 )
 
 // Axis is a range of values with its ticks. Get one from [Linear], [Binary], [Log], [Fit] or

@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
-	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/stats"
+	"raftlab/internal/humanize"
 )
 
 // An axis covers its values, runs in the right direction, and has ticks whose labels don't overlap.

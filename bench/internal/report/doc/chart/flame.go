@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"html/template"
 
-	"raftlab/bench/internal/humanize"
+	"raftlab/internal/humanize"
 )
 
 // FlameGraph shows a call tree with callers above their callees, as pprof does.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"raftlab/bench/internal/xslices"
+	"raftlab/internal/xslices"
 )
 
 // The limits of a panel, which keep it readable and small.

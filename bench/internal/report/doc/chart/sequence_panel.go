@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/bench/internal/humanize"
+	"raftlab/internal/humanize"
 )
 
 // The layout of a panel of a sequence diagram, in pixels.

@@ -1,0 +1,111 @@
+package judge_test
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/analysis/answer"
+	"raftlab/bench/internal/analysis/judge"
+	"raftlab/bench/internal/experiment/design"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/testsupport/runtest"
+)
+
+// underLoads returns a run with a load for each list of throughputs. They are those of conns=1, conns=2 and so
+// on, as multiples of [runtest.Quiet].
+func underLoads(loads ...[]float64) *results.Run {
+	byName := runtest.Throughputs{}
+	for i, factors := range loads {
+		for j, factor := range factors {
+			byName[fmt.Sprintf("clients=%d/conns=%d", i+1, j+1)] = times(factor)
+		}
+	}
+	run := runtest.Of(byName)
+	for i := range run.Variants {
+		run.Variants[i].Baseline = run.Variants[i].Params["conns"] == "1"
+	}
+	return runtest.Planned(run)
+}
+
+func TestCombine(t *testing.T) {
+	for name, tt := range map[string]struct {
+		loads      [][]float64
+		want, pair string
+	}{
+		"a winner under every load": {
+			loads: [][]float64{{1, 2}, {1, 3}},
+			want:  "use: avoid use", pair: "clients=2/conns=2 against clients=2/conns=1",
+		},
+		"one loss among small gains": {
+			loads: [][]float64{{1, 1.08}, {1, 1.08}, {1, 0.8}, {1, 1.08}},
+			want:  "keep: use avoid", pair: "clients=3/conns=2 against clients=3/conns=1",
+		},
+		"a gain under one load, and no loss": {
+			loads: [][]float64{{1, 1}, {1, 2}},
+			want:  "use: avoid use", pair: "clients=2/conns=2 against clients=2/conns=1",
+		},
+		"each wins under one load": {
+			loads: [][]float64{{1, 2}, {1, 0.5}},
+			want:  "trade-off: trade-off trade-off", pair: "clients=1/conns=2 against clients=1/conns=1",
+		},
+		"a third that never loses": {
+			loads: [][]float64{{1, 2, 2}, {1, 0.5, 1}},
+			want:  "use: avoid avoid use", pair: "clients=1/conns=3 against clients=1/conns=1",
+		},
+		"a variant that one load lacks": {
+			loads: [][]float64{{1, 0.5, 1}, {1, 0.4}},
+			want:  "keep: use avoid not-every-load", pair: "clients=2/conns=2 against clients=2/conns=1",
+		},
+	} {
+		run := underLoads(tt.loads...)
+		combined := judge.Combine(run, runtest.Decide(run).Results)
+		require.NotNil(t, combined, name)
+		got := []string{string(combined.Kind) + ":"}
+		for _, row := range combined.Rows {
+			got = append(got, cmp.Or(string(row.Reason), string(row.Advice)))
+		}
+		assert.Equal(t, tt.want, strings.Join(got, " "), name)
+		assert.Equal(t, tt.pair, describePair(run, combined), name)
+		assert.Equal(t, len(tt.loads), combined.Loads, name)
+	}
+}
+
+// The throughput gains 4% under each of six loads, and the latency is five times as high.
+func TestCombineWeighsTheTail(t *testing.T) {
+	run := underLoads(slices.Repeat([][]float64{{1, 1.04}}, 6)...)
+	runtest.WithTails(run, slices.Repeat([][]float64{times(1), times(5)}, 6)...)
+	runtest.Plan(run, design.Question{})
+	combined := judge.Combine(run, runtest.Decide(run).Results)
+	assert.True(t, combined.Avoids("v02"))
+	assert.Equal(t, results.MetricP99, combined.Pair.Metric)
+}
+
+func TestLoadsWithDifferentBaselinesAreNotCombined(t *testing.T) {
+	run := runtest.FailVariant(underLoads([]float64{1, 2, 3}, []float64{1, 2, 3}), "v01", "broken")
+	assert.Nil(t, judge.Combine(run, runtest.Decide(run).Results))
+}
+
+func TestALoadThatNoVariantHandlesIsNotLeftOut(t *testing.T) {
+	run := underLoads([]float64{1, 2}, []float64{1, 2}, []float64{1, 2})
+	runtest.FailVariant(runtest.FailVariant(run, "v05", "broken"), "v06", "broken")
+	assert.Nil(t, judge.Combine(run, runtest.Decide(run).Results))
+}
+
+// A variant that the load cannot tell from a loser is no way out of a trade-off.
+func TestTwinsShareTheLossesOfTheirOriginals(t *testing.T) {
+	run := underLoads([]float64{1, 2, 2}, []float64{1, 0.5, 0.5})
+	loads := runtest.Decide(run).Results
+	for i := range loads {
+		loads[i].Unexercised = []answer.Unexercised{{Variants: loads[i].Variants()[1:]}}
+		loads[i].Rows[2].Judgment = answer.Judgment{Advice: answer.Undecided, Reason: answer.ReasonUnexercised}
+	}
+	combined := judge.Combine(run, loads)
+	assert.Equal(t, answer.TradeOff, combined.Kind)
+	assert.Empty(t, combined.With(answer.Avoid))
+}

@@ -1,0 +1,54 @@
+package overview
+
+import (
+	"fmt"
+	"slices"
+
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/param"
+)
+
+// pointlessBatching implements [Part.Pointless].
+func pointlessBatching(m *experiment.Matrix) string {
+	if !slices.Contains(m.Axes, param.Batching.Name) {
+		return param.Batching.In(m.Variants[0].Config).Flag() + " leaves no strategies to compare"
+	}
+	canBatch := func(v experiment.Variant) bool {
+		return v.Settings.Uses(param.BatchCount.Name) && v.Settings.Node.BatchCount != 1
+	}
+	if !slices.ContainsFunc(m.Variants, canBatch) {
+		return "batch-count=1 leaves nothing to batch"
+	}
+	// The strategies are compared by the throughput of puts.
+	return keepsOwnLoad(m, "batching", "op", "workload", "rate", "think-time")
+}
+
+// presentBatching compares the batching strategies under each load. The chart shows the first.
+func presentBatching(r *report.Report) finding {
+	const cpu = results.MetricLeaderCPU
+	f := finding{
+		setup: "The leader proposes each put alone (none), proposes all queued puts together (greedy), waits a " +
+			"fixed time for more puts (linger), or waits only when that saves an fsync (adaptive).",
+	}
+	for _, c := range comparisonsOf(r) {
+		load := param.Clients.In(c.baseline.Variant.Config).Label()
+		if len(r.Answer.Results) > 1 {
+			load = r.Heading(c.result)
+		}
+		f.tables = append(f.tables, c.table("batching, "+load, nameWithDefault, "ops/s", c.latency(),
+			tableColumn{heading: "CPU per put", metric: cpu}))
+		f.advice = phrase.Join(" ", f.advice, "With "+load+": "+c.advice())
+		if f.chart == nil {
+			f.chart = c.bars("Throughput with "+load, "throughput (ops/s)", nameWithDefault)
+		}
+		none := c.with(param.BatchingNone)
+		if c.avoidsAll(none) && none[0].Metrics[cpu].Center > c.baseline.Metrics[cpu].Center {
+			f.reason = fmt.Sprintf("Batching cut the leader's CPU time per put from %s to %s with %s.",
+				value(none[0], cpu), value(c.baseline, cpu), load)
+		}
+	}
+	return f
+}

@@ -1,0 +1,457 @@
+package overview
+
+import (
+	"encoding/csv"
+	"encoding/json"
+	"fmt"
+	"html"
+	"math"
+	"math/rand/v2"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/analysis/answer"
+	"raftlab/bench/internal/analysis/judge"
+	"raftlab/bench/internal/lab"
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/export"
+	"raftlab/bench/internal/report/findings"
+	"raftlab/bench/internal/report/page"
+	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/report/plot"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/param"
+	"raftlab/bench/internal/results/recording"
+	"raftlab/bench/internal/results/rundir"
+	"raftlab/bench/internal/study/all"
+	"raftlab/bench/internal/study/compare"
+	"raftlab/bench/internal/testsupport/labtest"
+	"raftlab/bench/internal/testsupport/runtest"
+	"raftlab/internal/humanize"
+	"raftlab/internal/xslices"
+)
+
+// Every output of a run has the same pair and the same verdict. The law takes the answer from results.json,
+// and reads all other outputs as a user would. It is in this package because the overview is one of them.
+func TestOutputsHaveOneAnswer(t *testing.T) {
+	const measure = "\nmeasure: {repetitions: 4, slices: long}"
+	experiments := []struct{ name, source, part string }{
+		{name: "values", source: "vary: {conns: [1, 2, 3, 4]}\nbaseline: {conns: 2}" + measure},
+		{name: "two settings", source: "vary: {conns: [1, 2], gogc: [100, 200]}" + measure},
+		{name: "two loads", source: "vary: {clients: [8, 9], conns: [1, 2, 3]}" + measure},
+		{name: "six loads", source: "vary: {clients: [4, 5, 6, 7, 8, 9], conns: [1, 2]}" + measure},
+		{name: "a mix", source: "fixed: {large-value-size: 64KiB, rate: 500}\nvary: {conns: [1, 2, 3]}" + measure},
+		{name: "guarantees", source: "vary: {nodes: [3, 5, 7]}" + measure},
+		{name: "descriptive", source: "vary: {conns: [1, 2, 3]}\ndescriptive: true\npairs: [{conns: [2, 3]}]" + measure},
+		{name: "batching", source: "batching-short", part: BatchingID},
+		{name: "appends", source: "append-size-short", part: AppendSizeID},
+		{name: "limits", source: "message-limit-short", part: MessageLimitID},
+		{name: "chunk sizes", source: "chunk-size-short", part: ChunkSizeID},
+		{name: "mixed sizes", source: "mixed-sizes-short", part: MixedSizesID},
+	}
+	seeds := runtest.Simulations("RAFTLAB_RUNS", 24)
+	if testing.Short() {
+		seeds = 3
+	}
+	for _, e := range experiments {
+		for seed := range uint64(seeds) {
+			t.Run(fmt.Sprint(e.name, "/", seed), func(t *testing.T) {
+				t.Parallel()
+				o := readOutputs(t, recordRandomRun(t, e.source, seed))
+				o.checkAnswer(t)
+				o.checkConclusions(t)
+				o.checkTables(t)
+				o.checkCSV(t)
+				o.checkDiagramAndProfiles(t)
+				if e.part != "" {
+					o.checkOverview(t, e.part)
+				}
+			})
+		}
+	}
+}
+
+// behavior is how the trials of a variant turn out.
+type behavior struct {
+	opsPerS, tailMs, noise float64
+	fails                  bool
+}
+
+// recordRandomRun carries out an experiment in a lab whose variants win, lose, scatter and fail at random, and
+// returns its directory. The baseline fails under every third seed.
+func recordRandomRun(t *testing.T, source string, seed uint64) string {
+	t.Helper()
+	runner := labtest.NewRunner(t, compare.Study{}, source)
+	random := rand.New(rand.NewPCG(seed, 1))
+	draw := func(values ...float64) float64 { return values[random.IntN(len(values))] }
+	behaviors := map[string]behavior{} // an A/A control behaves like its original
+	for _, v := range runner.Matrix.Measured() {
+		behaviors[fmt.Sprint(v.Params)] = behavior{
+			opsPerS: draw(2000, 7000, 9500, 10000, 10000, 10000, 15000),
+			tailMs:  draw(10, 10, 10, 10, 4, 40),
+			noise:   draw(0.003, 0.003, 0.003, 0.15),
+			fails:   seed%3 == 2 && v.ID == runner.Matrix.Design.Groups[0].Baseline || random.IntN(30) == 0,
+		}
+	}
+
+	l := labtest.Lab{Complete: func(j lab.Job, trial *results.Trial) {
+		b := behaviors[fmt.Sprint(j.Variant.Params)]
+		scatter := func(x float64) float64 { return x * math.Exp(b.noise*random.NormFloat64()) }
+		trial.OpsPerS = scatter(b.opsPerS)
+		trial.BytesPerS = trial.OpsPerS * j.Variant.Settings.ValueSize.Mean()
+		trial.Operations = uint64(trial.OpsPerS)
+		trial.Response = map[string]results.Latency{}
+		for _, op := range append(j.Variant.ReportedOperations(), results.AllOperations) {
+			p99 := scatter(b.tailMs * 1e6)
+			trial.Response[op] = results.Latency{Count: trial.Operations, MeanNs: 1e6, P50Ns: 1e6, P99Ns: int64(p99)}
+		}
+		if runner.Experiment.Measure.Repetitions < 4 { // the experiment relies on short slices
+			trial.ShortSlices = &results.ShortSlices{Group: j.Repetition, Count: 20, LogVariance: b.noise * b.noise}
+		}
+		if j.RecordingBudget > 0 {
+			trial.Recording = j.Variant.ID + ".json.gz"
+		}
+		if b.fails {
+			trial.Downgrade(results.OutcomeFailed, "broken")
+		}
+	}}
+	l.Run(t, runner)
+
+	messages := &recording.Recording{
+		End: time.Second, Nodes: []uint64{1}, Requests: []recording.Request{{Class: "put", End: time.Millisecond}},
+	}
+	for _, v := range runner.Matrix.Measured() {
+		require.NoError(t, rundir.WriteFile(filepath.Join(l.Dir, v.ID+".json.gz"), messages.Write))
+	}
+	return l.Dir
+}
+
+// statedResult is a result as results.json has it.
+type statedResult struct {
+	answer.Result
+
+	Conclusion string
+}
+
+// outputs holds what a recorded run says. Its texts have single spaces between all words.
+type outputs struct {
+	report               *report.Report
+	results              []statedResult
+	overall              *statedResult
+	terminal, page, text string // text is the page without its markup
+}
+
+var markup = regexp.MustCompile(`<[^>]*>`)
+
+func unwrapped(text string) string { return strings.Join(strings.Fields(text), " ") }
+
+func readOutputs(t *testing.T, dir string) *outputs {
+	t.Helper()
+	r, err := all.Load(dir)
+	require.NoError(t, err)
+	var encoded, document strings.Builder
+	require.NoError(t, export.WriteJSON(&encoded, []*report.Report{r}))
+	require.NoError(t, page.Full(r).WriteHTML(&document))
+	var decoded struct {
+		Results []statedResult
+		Overall *statedResult
+	}
+	require.NoError(t, json.Unmarshal([]byte(encoded.String()), &decoded))
+	return &outputs{
+		report:   r,
+		results:  decoded.Results,
+		overall:  decoded.Overall,
+		terminal: unwrapped(page.Digest(r).Text()),
+		page:     document.String(),
+		text:     unwrapped(html.UnescapeString(markup.ReplaceAllString(document.String(), " "))),
+	}
+}
+
+// stated returns all results, including the overall one.
+func (o *outputs) stated() []statedResult {
+	if o.overall != nil {
+		return append([]statedResult{*o.overall}, o.results...)
+	}
+	return o.results
+}
+
+// checkAnswer checks that the rows, the advice and the pair of each result support each other.
+func (o *outputs) checkAnswer(t *testing.T) {
+	t.Helper()
+	for _, result := range o.results {
+		works := func(id string) bool { return o.report.Variant(id).Worked() }
+		if i := slices.IndexFunc(result.Variants(), works); i >= 0 {
+			assert.Equal(t, result.Rows[i].Variant, result.Baseline, "the first variant that works")
+		}
+		for _, c := range result.Comparisons() {
+			assert.Equal(t, result.Baseline, c.Baseline)
+			if loser := c.Variant; c.Matters() && result.Kind != answer.Described && result.Kind != answer.TradeOff {
+				if c.Speedup() > 1 {
+					loser = c.Baseline
+				}
+				assert.True(t, result.Avoids(loser) || len(c.Secondary()) > 0, "only a tail makes up for %+v", c)
+			}
+		}
+		if good := result.With(answer.Use); len(good) > 0 && result.Measured > 1 {
+			assert.True(t, result.Recommends(result.Pair.Variant) || result.Recommends(result.Pair.Baseline))
+			assert.True(t, result.Recommends(result.Baseline) || result.Pair.Baseline == result.Baseline)
+		}
+	}
+	if o.overall == nil {
+		return
+	}
+	for _, result := range o.results {
+		for _, row := range result.Rows {
+			switch overall := o.overallRow(row.Variant); {
+			case result.Kind == answer.NoData:
+			case overall.Advice == answer.Use:
+				assert.Equal(t, answer.Use, row.Advice, "%s must be good under every load", row.Variant)
+			case row.Advice == answer.Avoid:
+				assert.True(t, overall.Advice != answer.Undecided || overall.Reason == answer.ReasonTradeOff, row.Variant)
+			}
+		}
+	}
+}
+
+var (
+	useClause   = regexp.MustCompile(`(?:^|loads: )(?:Use|Keep) ([^;.:]+)`)
+	avoidClause = regexp.MustCompile(`(?:; a|A)void ([^;.(]*[^;.( ])`)
+	separator   = regexp.MustCompile(`, | or `)
+)
+
+// isNamed reports whether a name in a sentence can stand for a variant. It may lack settings and their names.
+func (o *outputs) isNamed(id, name string) bool {
+	key := o.report.Variant(id).KeyInGroup
+	isPart := func(word string) bool {
+		return slices.ContainsFunc(key, func(f param.Field) bool { return word == f.Flag() || word == f.FlagValue() })
+	}
+	return name == answer.TheBaseline && id == o.report.ResultOf(id).Baseline || xslices.All(strings.Fields(name), isPart)
+}
+
+// checkConclusions checks the choice and the figure of each conclusion.
+func (o *outputs) checkConclusions(t *testing.T) {
+	t.Helper()
+	for i, result := range o.stated() {
+		text := result.Conclusion
+		if result.Kind != answer.SingleVariant {
+			assert.Contains(t, o.text, text)
+		}
+		if o.overall == nil && len(o.results) <= report.MaxDetailedResults || i == 0 {
+			assert.Contains(t, o.terminal, text)
+		}
+
+		good := result.With(answer.Use)
+		require.Equal(t, len(good) > 0, useClause.MatchString(text), text)
+		require.Equal(t, result.Kind == answer.AvoidLosers, avoidClause.MatchString(text), text)
+		named := 0
+		if match := useClause.FindStringSubmatch(text); match != nil {
+			for _, name := range separator.Split(match[1], -1) {
+				assert.True(t, o.isNamed(good[named].Variant, name), "%s in %q", name, text)
+				named++
+			}
+		}
+		if match := avoidClause.FindStringSubmatch(text); match != nil {
+			isLoser := func(row answer.Row) bool { return o.isNamed(row.Variant, match[1]) }
+			assert.True(t, slices.ContainsFunc(result.With(answer.Avoid), isLoser), text)
+		}
+		if pair := result.Pair; pair != nil && pair.Matters() && (named == len(good) || result.IsPaired(result.Best)) {
+			assert.True(t, quotes(text, pair) || quotes(text, new(pair.Inverse(""))), "%q lacks %+v", text, pair.Ratio)
+		}
+	}
+}
+
+// overallRow returns the row of the combined result for a variant of any of its loads.
+func (o *outputs) overallRow(id string) answer.Row {
+	for _, row := range o.overall.Rows {
+		if row.Variant == id || o.overall.Loads > 0 && o.report.Run.IsSameChoice(row.Variant, id) {
+			return row
+		}
+	}
+	return answer.Row{Variant: id}
+}
+
+// quotes reports whether a text has the size of a significant change, with the right direction.
+func quotes(text string, c *answer.Comparison) bool {
+	relation, _ := phrase.Relation(c)
+	return slices.ContainsFunc([]string{relation, "(" + phrase.Delta(c.Ratio), "has " + phrase.Magnitude(c)},
+		func(figure string) bool { return strings.Contains(text, figure) })
+}
+
+// figureOf returns what a table must say of a comparison that has evidence.
+func (*outputs) figureOf(c *answer.Comparison) string {
+	if c.Significant() {
+		return phrase.Delta(c.Ratio)
+	}
+	if c.Ratio.Equivalent() {
+		return "equivalent"
+	}
+	return "inconclusive"
+}
+
+// checkTables checks the change and the advice in each row, in the terminal and on the page.
+func (o *outputs) checkTables(t *testing.T) {
+	t.Helper()
+	good := 0
+	for _, result := range o.results {
+		good += len(result.With(answer.Use))
+		for _, c := range result.Comparisons() {
+			if !c.Ratio.HasInterval() {
+				continue
+			}
+			cell := phrase.Join(" ", o.figureOf(&c), phrase.DeltaBounds(c.Ratio))
+			if advice := result.Row(c.Variant).Advice; advice == answer.Use || advice == answer.Avoid {
+				cell += " " + string(advice)
+			}
+			assert.Contains(t, o.terminal, cell, c.Variant)
+			_, row, _ := strings.Cut(o.page, `id="`+c.Variant+`"`)
+			row, _, _ = strings.Cut(row, "</tr>")
+			row = unwrapped(html.UnescapeString(markup.ReplaceAllString(row, " ")))
+			assert.Contains(t, strings.Replace(row, " advice ", " ", 1), cell, c.Variant) // a phone labels each cell
+		}
+	}
+	assert.Equal(t, good, strings.Count(o.page, `<tr class="best"`))
+}
+
+// checkCSV checks the baseline, the verdict, the advice and the pair of each variant.
+func (o *outputs) checkCSV(t *testing.T) {
+	t.Helper()
+	var encoded strings.Builder
+	require.NoError(t, export.WriteCSV(&encoded, []*report.Report{o.report}))
+	records, err := csv.NewReader(strings.NewReader(encoded.String())).ReadAll()
+	require.NoError(t, err)
+	cell := func(id, heading string) string {
+		label := o.report.Run.Variant(id).Name
+		row := slices.IndexFunc(records, func(r []string) bool { return slices.Contains(r[:5], label) })
+		if column := slices.Index(records[0], heading); column >= 0 {
+			return records[row][column]
+		}
+		return ""
+	}
+	for _, result := range o.results {
+		for _, row := range result.Rows {
+			id := row.Variant
+			assert.Equal(t, row.Advice == answer.Use, cell(id, "advice") == "use", id)
+			assert.Equal(t, row.Advice == answer.Avoid, cell(id, "advice") == "avoid", id)
+			isPaired := result.Pair != nil && (id == result.Pair.Variant || id == result.Pair.Baseline)
+			assert.Equal(t, isPaired, cell(id, "deciding pair") == "yes", id)
+			if c := row.Comparison; c != nil && c.Ratio.N > 0 {
+				assert.Equal(t, string(c.Verdict), cell(id, "verdict"), id)
+				assert.Equal(t, o.report.Run.Variant(result.Baseline).Name, cell(id, "baseline"), id)
+			}
+		}
+	}
+}
+
+var drawnFile = regexp.MustCompile(`(v\d+)\.json\.gz`)
+
+// checkDiagramAndProfiles checks that both are about the same deciding pair: the overall one, if there is one.
+func (o *outputs) checkDiagramAndProfiles(t *testing.T) {
+	t.Helper()
+	var pairs [][]string
+	for _, result := range o.stated() {
+		if pair := result.Pair; pair != nil && pair.Problem == nil {
+			pairs = append(pairs, []string{pair.Baseline, pair.Variant})
+			if result.Loads > 0 {
+				break
+			}
+		}
+	}
+	if len(pairs) == 0 {
+		return
+	}
+
+	var drawn, profiled []string
+	for _, match := range drawnFile.FindAllStringSubmatch(o.text, -1) {
+		drawn = append(drawn, match[1])
+	}
+	assert.Contains(t, pairs, drawn)
+	panels := plot.SequenceDiagrams(o.report)[0].Panels
+	run := o.report.Run
+	for i, id := range drawn {
+		for _, axis := range results.ChangedAxes(run.Experiment.Axes, run.Variant(drawn[0]), run.Variant(drawn[1])) {
+			assert.Contains(t, panels[i].Title, run.Variant(id).Params[axis])
+		}
+	}
+
+	for _, trial := range run.TrialsOf("", results.TrialProfile) {
+		profiled = append(profiled, trial.Variant)
+	}
+	if run.Experiment.Measure["profile-duration"] != "0s" {
+		assert.Equal(t, drawn, profiled)
+	}
+}
+
+// ownWords holds the advice that parts give in their own words, and what that claims about a variant.
+var ownWords = map[string]func(*results.Variant, answer.Advice) bool{
+	"Keep the appends pipelined": func(v *results.Variant, advice answer.Advice) bool {
+		return !v.Baseline || advice == answer.Use
+	},
+	"Send the chunks on a stream": func(v *results.Variant, advice answer.Advice) bool {
+		isUnary := v.Config["peer-transport"] == "unary"
+		return advice == answer.Failed || (advice == answer.Avoid) == isUnary && (!v.Baseline || advice == answer.Use)
+	},
+	"use chunking=paced with": func(v *results.Variant, advice answer.Advice) bool {
+		return (advice == answer.Use) == (v.Config["chunking"] == "paced")
+	},
+}
+
+// checkOverview checks the advice of a part, and its line in the summary.
+func (o *outputs) checkOverview(t *testing.T, id string) {
+	t.Helper()
+	part := Parts[slices.IndexFunc(Parts, func(p Part) bool { return p.ID == id })]
+	overview := &Overview{Runs: map[string]*report.Report{id: o.report}}
+	text := unwrapped(overview.Digest().Text())
+	page := html.UnescapeString(renderPage(t, overview))
+	var loads []answer.Result
+	for _, result := range o.results {
+		loads = append(loads, result.Result)
+		want, _, _ := strings.Cut(result.Conclusion, ". ")
+		for words, holdsFor := range ownWords {
+			if !strings.Contains(text, words) {
+				continue
+			}
+			want = words
+			for _, row := range result.Rows {
+				assert.True(t, holdsFor(o.report.Run.Variant(row.Variant), row.Advice), "%q: %s", words, result.Conclusion)
+			}
+		}
+		if result.Measured > 1 {
+			assert.Contains(t, text, want)
+			assert.Contains(t, page, want)
+		}
+	}
+
+	line := overview.summarize(part)
+	assert.Contains(t, text, line)
+	if len(o.report.Findings.Failures) > 0 {
+		assert.Contains(t, line, "No advice")
+		return
+	}
+	result := judge.Combine(o.report.Run, loads)
+	assert.Equal(t, results.SimulationOf(o.report.Run).IsTotal(), strings.HasSuffix(line, " (simulated)."), line)
+	switch {
+	case part.summary(o.report) == "":
+		assert.Contains(t, line, strings.TrimSuffix(findings.Conclude(o.report, result), "."))
+	case id == ChunkSizeID:
+		kept, rejected, _ := strings.Cut(line, "; avoid")
+		for _, row := range result.Rows {
+			size := " " + o.report.Run.Variant(row.Variant).ValueOf("chunk-size")
+			assert.Equal(t, row.Advice != answer.Avoid, strings.Contains(kept, size), line)
+			assert.Equal(t, row.Advice == answer.Avoid, strings.Contains(rejected, size), line)
+		}
+	default:
+		assert.False(t, result.Kind == answer.Inconclusive || result.Kind == answer.AvoidLosers, line)
+		for _, pair := range result.Declared {
+			if pair.Matters() {
+				assert.Contains(t, line, " "+strings.TrimPrefix(humanize.Delta(pair.Ratio.Center), "-"))
+			}
+		}
+	}
+}

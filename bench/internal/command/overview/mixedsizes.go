@@ -1,0 +1,47 @@
+package overview
+
+import (
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/report/doc"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/param"
+	"raftlab/kv/setting"
+)
+
+// pointlessMixedSizes implements [Part.Pointless].
+func pointlessMixedSizes(m *experiment.Matrix) string {
+	if reason := pointlessStrategies(m); reason != "" {
+		return reason
+	}
+	// Under other conditions, the fixed rate may overload the cluster or never fill the link.
+	var conditions []string
+	for _, field := range m.Variants[0].Settings.All() {
+		name := setting.NameOf(field.Name)
+		if param.IsWorkload(name) && name != param.Nodes.Name || name == param.PeerTransport.Name {
+			conditions = append(conditions, field.Name)
+		}
+	}
+	return keepsOwnLoad(m, "mixed-sizes", conditions...)
+}
+
+// presentMixedSizes puts the tail latency of small puts beside the latency of the large ones.
+func presentMixedSizes(c comparison) finding {
+	large := tableColumn{heading: "large puts, p50", metric: results.CostToLarge("small-" + results.MetricP99)}
+	f := finding{
+		tables: []doc.Table{c.table(param.Chunking.Name, nameWithDefault, "small puts, p99", large)},
+		advice: c.advice(),
+	}
+	paced := c.with(param.ChunkingPaced)
+	if len(paced) == 0 || !c.result.Recommends(paced[0].Variant.ID) || !c.avoids(c.baseline) {
+		return f
+	}
+	// What pacing gains depends on the size of its chunks.
+	choice := "use chunking=paced with " + param.ChunkSize.In(paced[0].Variant.Config).Flag() + "."
+	f.advice = "If small and large puts share a slow link, " + choice
+	f.reason = "The leader then proposes a large value a few chunks at a time, so small puts can commit in between."
+	if change := c.ComparisonOf(paced[0].Variant.ID).OrBestCase(); change.Matters() && describeDecrease(change) != "" {
+		f.summary = "On a slow link, " + choice + " It lowers the p99 latency of small puts by " +
+			describeDecrease(change) + "."
+	}
+	return f
+}

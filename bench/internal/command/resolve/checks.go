@@ -1,0 +1,192 @@
+package resolve
+
+import (
+	"slices"
+	"strings"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/param"
+	"raftlab/kv/setting"
+)
+
+// checkExplain rejects what --explain cannot be combined with.
+func (r *resolver) checkExplain() error {
+	switch {
+	case !r.Explain:
+		return nil
+	case r.Experiment != "":
+		return results.Usagef("--explain takes one load and not the experiment %s; describe it with flags or --preset",
+			r.Experiment)
+	case len(r.Varied()) > 0:
+		return results.Usagef("--explain chooses its own variants, so %s must be a single value", r.Varied()[0])
+	case len(r.Endpoints) > 0:
+		return results.Usagef("--explain implies topology=simulated, so it cannot use --endpoints; " +
+			"describe that cluster with flags or --preset")
+	case r.IsGate():
+		return results.Usagef("--max-regression has no effect with --explain; remove one of the two")
+	}
+	return nil
+}
+
+// checkEffect rejects flags that would have no effect on the run, or that the run needs and lacks.
+func (r *resolver) checkEffect(m *experiment.Matrix) error {
+	var hasExternal, startsServer bool
+	for _, v := range m.Variants {
+		hasExternal = hasExternal || v.Settings.Cluster.Topology == cluster.External
+		startsServer = startsServer || v.Settings.StartsServer()
+	}
+
+	switch {
+	case hasExternal && len(r.Endpoints) == 0:
+		return results.Usagef("topology=external requires --endpoints")
+	case slices.Contains(m.Axes, param.ServerBin.Name) && !startsServer:
+		return results.Usagef("server-bin varies, but no variant starts a raftkv binary; use --set topology=multi-process")
+	case r.IsGate() && !m.Design.Compares():
+		return results.Usagef("--max-regression has nothing to compare; " +
+			"use --vary SETTING=A,B with values that have different effects")
+	}
+	return nil
+}
+
+// checkSimulated rejects a gate between real and virtual time, and profiles of a run without real time.
+func (r *resolver) checkSimulated(e *experiment.Experiment, m *experiment.Matrix) error {
+	for _, v := range m.Measured() {
+		baseline := m.Variant(m.Design.GroupOf(v.ID).Baseline)
+		if baseline != nil && baseline.IsSimulated() != v.IsSimulated() {
+			return results.Usagef("--max-regression cannot compare topology=simulated with another topology, " +
+				"because their hardware differs; vary another setting first")
+		}
+	}
+
+	measure := &e.Measure
+	var flag string
+	switch {
+	case len(m.InRealTime()) > 0:
+	case r.Other["profile"] != "":
+		flag = "--profile " + r.Other["profile"]
+	case measure.ProfileDuration == 0:
+	case e.IsExplicit(results.ProfileKindKey):
+		flag = "profile-kind=" + measure.ProfileKind
+	case e.IsExplicit("profile-duration"):
+		flag = "profile-duration=" + measure.ProfileDuration.String()
+	case e.IsExplicit("profile-variants"):
+		flag = "profile-variants=" + measure.ProfileVariants
+	}
+	if flag == "" {
+		return nil
+	}
+	return results.Usagef("%s has no effect with topology=simulated; take profiles with topology=multi-process", flag)
+}
+
+// checkEndpoints checks that each endpoint is host:port. It rejects endpoints that contain credentials,
+// without quoting them.
+func checkEndpoints(endpoints []string) error {
+	// A comma in a password splits it across two endpoints, so check all of them before quoting any.
+	if strings.ContainsAny(strings.Join(endpoints, ","), "@?#") {
+		return results.Usagef("--endpoints must not contain a user, password, token or query, " +
+			"since runs record their command line: give host:port")
+	}
+	for _, endpoint := range endpoints {
+		if err := setting.ValidateAddress("endpoint", endpoint, 1); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkKubernetes checks that --image is set if and only if all variants run on Kubernetes.
+func (r *resolver) checkKubernetes(m *experiment.Matrix) error {
+	onKubernetes := 0
+	for i := range m.Variants {
+		if m.Variants[i].Settings.Cluster.Topology == cluster.Kubernetes {
+			onKubernetes++
+		}
+	}
+	switch {
+	case onKubernetes > 0 && onKubernetes < len(m.Variants):
+		return results.Usagef("topology=kubernetes cannot be compared with other topologies in one run, " +
+			"because its load comes from a different machine")
+	case onKubernetes > 0 && r.Image == "":
+		return results.Usagef(`topology=kubernetes requires --image; build one with "make image PUSH=REF"`)
+	case onKubernetes == 0 && r.Image != "":
+		return results.Usagef("--image %s requires --set topology=kubernetes", r.Image)
+	}
+	return nil
+}
+
+// checkOperation rejects a metric of one operation type, such as put-p99, if some workload has no
+// operations of that type.
+func checkOperation(metricKey string, m *experiment.Matrix) error {
+	if metricKey == results.MetricAuto {
+		return nil
+	}
+	metric := results.MetricByKey(metricKey)
+	op := metric.Operation()
+	for _, v := range m.Variants {
+		kind := strings.TrimPrefix(strings.TrimPrefix(op, "small-"), "large-")
+		s := &v.Settings
+		switch {
+		case v.HasOperation(op):
+		case results.IsSizeClass(op) && s.LargeValueSize == 0:
+			return results.Usagef("%s requires large-value-size in every workload, such as --set large-value-size=4MiB; "+
+				"for a reference without large values, add --vary large-value-ratio=0,0.01", metric.Name)
+		case !results.IsSizeClass(kind) && !v.HasOperation(kind) && s.HasWorkload():
+			return results.Usagef("%s requires %s in every workload, but workload=%s has none",
+				metric.Name, results.PluralOperation(kind), s.Workload)
+		case !results.IsSizeClass(kind) && !v.HasOperation(kind):
+			ratio := kind + "-ratio"
+			if kind == "put" || kind == "get" {
+				ratio = "read-ratio"
+			}
+			return results.Usagef("%s requires %s in every workload, but one has op=%s; use --set op=%s, "+
+				"or --set op=mixed with a %s between 0 and 1", metric.Name, results.PluralOperation(kind), s.Op, kind, ratio)
+		default:
+			return results.Usagef("%s requires %s in every workload, but one has large-value-ratio=%s; "+
+				"use a ratio between 0 and 1", metric.Name, results.PluralOperation(op), s.Get("large-value-ratio"))
+		}
+	}
+	return nil
+}
+
+// checkCatchUp rejects the metric catch-up if no variant has a node that has to catch up.
+func checkCatchUp(metricKey string, m *experiment.Matrix) error {
+	if metricKey != results.MetricCatchUp {
+		return nil
+	}
+	for _, v := range m.Variants {
+		if v.Settings.Events.HasCatchUp() {
+			return nil
+		}
+	}
+	return results.Usagef(`metric catch-up requires a node that joins or returns; use --set events="join at 100ms"`)
+}
+
+// checkProfileKind checks that raftbench can make the nodes record what the user chose.
+func checkProfileKind(e *experiment.Experiment, m *experiment.Matrix) error {
+	kind := e.Measure.ProfileKind
+	if !e.IsExplicit(results.ProfileKindKey) {
+		return nil
+	}
+	for _, v := range m.Measured() {
+		if v.Settings.Cluster.Topology == cluster.External {
+			return results.Usagef("profile-kind=%s has no effect with --endpoints, because raftbench does not know the "+
+				"servers' debug ports; fetch the profile from a debug port, as docs/profiling.md describes", kind)
+		}
+	}
+	return nil
+}
+
+// checkPlainLoad rejects the measurement settings that have no effect on a plain load.
+func checkPlainLoad(e *experiment.Experiment) error {
+	switch {
+	case !e.IsPlain(), e.Measure.ProfileDuration == 0:
+	case e.IsMistake("profile-duration"):
+		return results.Usagef("profile-duration=%v has no effect on a single load, whose profiles cover its window; "+
+			"set duration instead", e.Measure.ProfileDuration)
+	case e.IsMistake("profile-variants"):
+		return results.Usagef("profile-variants=%s has no effect on a single load; remove it", e.Measure.ProfileVariants)
+	}
+	return nil
+}

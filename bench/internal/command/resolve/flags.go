@@ -1,0 +1,139 @@
+package resolve
+
+import (
+	"maps"
+	"slices"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/param"
+	"raftlab/bench/internal/stats"
+	"raftlab/bench/internal/study/explain"
+)
+
+// maxGateRepetitions limits a regression gate, unless the user sets the number of repetitions.
+const maxGateRepetitions = 140
+
+// applyFlags applies everything but the presets to an experiment.
+func (r *resolver) applyFlags(e *experiment.Experiment) error {
+	for _, apply := range []func(*experiment.Experiment) error{
+		r.applySettings, r.applyMeasure, r.applyMaxRegression, r.applyProfiles, r.applyMetric,
+	} {
+		if err := apply(e); err != nil {
+			return err
+		}
+	}
+	return e.Measure.Validate()
+}
+
+// applySettings applies the settings, and those that --explain and --endpoints imply. Fixed settings come first,
+// because they decide what is left of the experiment's baseline.
+func (r *resolver) applySettings(e *experiment.Experiment) error {
+	for _, s := range r.Settings {
+		if s.Varies {
+			continue
+		}
+		if err := e.Set(s.Key, s.Values[0]); err != nil {
+			return err
+		}
+	}
+	for _, s := range r.Varied() {
+		if err := e.SetVary(s.Key, s.Values); err != nil {
+			return err
+		}
+	}
+
+	if r.Explain {
+		return applyExplain(e)
+	}
+	if len(r.Endpoints) > 0 {
+		return e.SetExternal()
+	}
+	return nil
+}
+
+// applyExplain makes an experiment simulated, unless the user has asked for something else.
+func applyExplain(e *experiment.Experiment) error {
+	for _, f := range []experiment.Field{
+		{Key: "topology", Value: cluster.Simulated},
+		{Key: "target", Value: param.TargetRaftkv.Value},
+	} {
+		if given := e.Explicit()[f.Key]; given != "" && given != f.Value {
+			return results.Usagef("--explain implies %s=%s, so it cannot use %[1]s=%[3]s; remove one of the two",
+				f.Key, f.Value, given)
+		}
+	}
+	e.Kind = results.RunExplanation
+	e.Question = explain.Question
+	return e.Set("topology", cluster.Simulated)
+}
+
+func (r *resolver) applyMeasure(e *experiment.Experiment) error {
+	for _, key := range slices.Sorted(maps.Keys(r.Measure)) {
+		if err := e.SetMeasure(key, r.Measure[key]); err != nil {
+			return err
+		}
+	}
+	if n := e.Measure.Repetitions; r.Explain && n > 0 && n < stats.MinRepetitions {
+		return results.Usagef("--repetitions %d is too few for --explain, whose confidence intervals need at least %d",
+			n, stats.MinRepetitions)
+	}
+	return nil
+}
+
+// applyMaxRegression turns the experiment into a regression gate if --max-regression is set. A gate
+// compares the values of the first list, has no A/A control, and stops once its result is conclusive.
+func (r *resolver) applyMaxRegression(e *experiment.Experiment) error {
+	if !r.IsGate() {
+		return nil
+	}
+	varied := r.Varied()
+	if len(varied) == 0 {
+		return results.Usagef("--max-regression %s requires --vary SETTING=OLD,NEW", r.Options()["max-regression"])
+	}
+	if !e.IsExplicit("repetitions") {
+		e.Measure.Repetitions = maxGateRepetitions
+	}
+	if e.Measure.Repetitions < stats.MinRepetitions {
+		return results.Usagef("--max-regression requires at least %d repetitions, not %d",
+			stats.MinRepetitions, e.Measure.Repetitions)
+	}
+	e.CompareOnly(varied[0].Key)
+	e.Kind = results.RunGate
+	return nil
+}
+
+// applyProfiles omits the profiles of a run that takes none, and rejects the flags that ask for them all the same.
+func (r *resolver) applyProfiles(e *experiment.Experiment) error {
+	m := &e.Measure
+	hasProfiles := !r.NoProfiles && !r.IsGate()
+	isFlag := func(key string) bool { return e.Origins[key] == experiment.FromFlag }
+	switch {
+	case isFlag("profile-duration") && !hasProfiles:
+		return results.Usagef("--profile-duration %v has no effect on a run without profiles", m.ProfileDuration)
+	case isFlag("profile-variants") && (!hasProfiles || m.ProfileDuration == 0):
+		return results.Usagef("--profile-variants %s has no effect on a run without profiles", m.ProfileVariants)
+	case isFlag(results.ProfileKindKey) && !hasProfiles:
+		return results.Usagef("--profile-kind %s has no effect with --no-profiles or --max-regression, "+
+			"which take no profiles", m.ProfileKind)
+	case !hasProfiles:
+		e.OmitProfiles()
+	case e.IsExplicit(results.ProfileKindKey) && m.ProfileDuration == 0:
+		return results.Usagef("profile-kind=%s has no effect with profile-duration=0s; use --profile-duration 10s",
+			m.ProfileKind)
+	}
+	return nil
+}
+
+func (r *resolver) applyMetric(e *experiment.Experiment) error {
+	if r.Metric == "" {
+		return nil
+	}
+	key, err := experiment.ParseMetric(r.Metric)
+	if err != nil {
+		return results.Usagef("--%w", err) // the error starts with "metric"
+	}
+	e.SetMetric(key)
+	return nil
+}

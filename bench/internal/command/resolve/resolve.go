@@ -1,0 +1,173 @@
+// Package resolve turns a request into the experiment that it asks for, with its variants and its design.
+//
+// Settings come from four places, of which a later one wins: the defaults, an experiment, presets and flags. The
+// experiment remembers the [experiment.Origin] of each. Whatever the user has left open, such as the length of a
+// trial, is then adapted to the kind of run. A setting that would have no effect is an error.
+//
+// The package neither parses a command line nor starts anything, so it can also tell whether a command that a
+// report is about to suggest would be accepted.
+package resolve
+
+import (
+	"cmp"
+
+	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/request"
+	"raftlab/bench/internal/study"
+	"raftlab/bench/internal/study/ratecurve"
+)
+
+// Request returns the experiment of a request and its matrix. It reads the experiment's file, if it has one. A
+// mistake of the user is a *results.UsageError or a *setting.Error.
+func Request(req request.Request, targets *driver.Registry) (*experiment.Experiment, *experiment.Matrix, error) {
+	r := &resolver{Request: req, targets: targets}
+	if err := r.checkExplain(); err != nil {
+		return nil, nil, err
+	}
+	presets, err := r.effectivePresets()
+	if err != nil {
+		return nil, nil, err
+	}
+	e, err := r.configure(presets)
+	if err != nil {
+		return nil, nil, err
+	}
+	m, err := r.expand(e)
+	if err != nil {
+		return nil, nil, err
+	}
+
+	e.Question = Question(e, m)
+	if r.name() == experiment.PlainLoad && !e.IsPlain() {
+		e.Question = cmp.Or(r.comparisonQuestion(m), e.Question)
+	}
+	return e, m, cmp.Or(checkEndpoints(r.Endpoints), r.checkSimulated(e, m), r.checkEffect(m), r.checkKubernetes(m),
+		checkOperation(e.Metric, m), checkCatchUp(e.Metric, m), checkProfileKind(e, m), checkPlainLoad(e))
+}
+
+// Explanation returns the request that applies --explain to the plain load v of another, and whether it would
+// be accepted.
+func Explanation(load request.Request, v *experiment.Variant, targets *driver.Registry) (request.Request, bool) {
+	// What suits a single trial would make dozens of them slow, or leave them without a verdict.
+	next := load.Without("format", "topology", "repetitions")
+	if len(v.Settings.Events) == 0 { // events are timed for their window
+		next = next.Without("duration")
+	}
+	next.Explain = true
+	_, _, err := Request(next, targets)
+	return next, err == nil
+}
+
+// resolver holds what the steps of [Request] share.
+type resolver struct {
+	request.Request
+
+	targets *driver.Registry
+}
+
+// name returns the name or the path of the experiment.
+func (r *resolver) name() string { return cmp.Or(r.Experiment, experiment.PlainLoad) }
+
+// effectivePresets returns the presets with only the settings that apply to the experiment.
+func (r *resolver) effectivePresets() (experiment.Presets, error) {
+	if len(r.Presets) == 0 {
+		return nil, nil
+	}
+	var presets experiment.Presets
+	for _, p := range r.Presets {
+		presets = append(presets, results.Preset{Preset: p})
+	}
+	var given []string
+	for _, s := range r.Settings {
+		given = append(given, s.Key)
+	}
+	if len(r.Endpoints) > 0 {
+		given = append(given, "topology")
+	}
+	presets = presets.Resolve(given)
+
+	// Only the whole configuration shows which settings have an effect.
+	e, err := r.configure(presets)
+	if err != nil {
+		return nil, err
+	}
+	return presets, presets.SkipUnused(e)
+}
+
+// configure loads the experiment with some presets and the flags, and prepares it for its kind of run.
+func (r *resolver) configure(presets experiment.Presets) (*experiment.Experiment, error) {
+	e, err := r.load(presets, r.isPlainLoad(presets))
+	if err != nil {
+		return nil, err
+	}
+	setsRate := e.IsExplicit("rate") && e.HasRate()
+	switch {
+	case e.IsPlain():
+		if setsRate {
+			e.Measure.Extend(0, minPlainOpenLoopWindow)
+		}
+		if !e.IsExplicit("interval") {
+			refineInterval(&e.Measure)
+		}
+	case !r.IsOverviewPart && !r.IsGate() && e.SuitsRateCurve():
+		if err := ratecurve.Prepare(e); err != nil {
+			return nil, err
+		}
+	case setsRate && !e.Measure.DurationRange.IsFixed():
+		e.Measure.Extend(minOpenLoopWarmup, minOpenLoopWindow)
+		e.SkipAA = true
+	}
+	return e, nil
+}
+
+// isPlainLoad reports whether the experiment has a single variant under the flags. It makes no difference
+// whether that comes from flags, a file or a built-in experiment. Errors are left to the later steps.
+func (r *resolver) isPlainLoad(presets experiment.Presets) bool {
+	if r.IsOverviewPart || r.IsGate() || r.Explain { // these have reports of their own
+		return false
+	}
+	e, err := r.load(presets, true)
+	if err != nil {
+		return false
+	}
+	if !e.Varies() {
+		return true
+	}
+	m, err := experiment.Expand(e)
+	return err == nil && len(m.Variants) == 1
+}
+
+// load loads the experiment, as a plain load or as a comparison, and applies some presets and the flags to it.
+func (r *resolver) load(presets experiment.Presets, isPlain bool) (*experiment.Experiment, error) {
+	e, err := experiment.Load(r.name(), r.targets)
+	if err != nil {
+		return nil, err
+	}
+	e.FixesClients = r.Verify // the time to check a history explodes with its concurrent operations
+	if isPlain {
+		if err := e.MakePlain(); err != nil {
+			return nil, err
+		}
+	}
+	if err := e.SetPresets(presets); err != nil {
+		return nil, err
+	}
+	if r.name() == experiment.PlainLoad && !isPlain {
+		r.adaptPlainLoad(e)
+	}
+	return e, r.applyFlags(e)
+}
+
+// expand returns the matrix of an experiment, whose trials it lengthens if the variants need that.
+func (r *resolver) expand(e *experiment.Experiment) (*experiment.Matrix, error) {
+	m, err := experiment.Expand(e)
+	if err == nil && !r.IsOverviewPart && r.extendTrials(&e.Measure, m) {
+		m, err = experiment.Expand(e)
+	}
+	if err == nil && e.IsExplicit("slices") {
+		err = study.CheckSlices(e, m)
+	}
+	return m, err
+}

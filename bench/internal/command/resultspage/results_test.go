@@ -1,0 +1,81 @@
+package main
+
+import (
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/testsupport/fakestore"
+	"raftlab/bench/internal/testsupport/runtest"
+	"raftlab/bench/internal/testsupport/studytest"
+)
+
+// experimentOf returns the experiment of a run of scripts/results. The stores of the module
+// bench/stores are replaced with stubs.
+func experimentOf(t *testing.T, script, run string) *experiment.Experiment {
+	t.Helper()
+	command := regexp.MustCompile(`(?m)^(measure|simulate|record) ` + run + `( |$)`).FindStringSubmatch(script)
+	require.NotNil(t, command, "scripts/results does not record %s", run)
+	if run == "stores" {
+		targets := experiment.NewRegistry()
+		settings := &struct {
+			DirectGet   bool   `setting:"direct-get" usage:"any replica serves a get"`
+			Consistency string `setting:"consistency" usage:"consistency of gets"`
+		}{}
+		for _, name := range []string{"etcd", "nats", "hashicorp", "dragonboat"} {
+			require.NoError(t, targets.AddSystem(fakestore.Stub(name, settings)))
+		}
+		e, err := experiment.Load("../../../stores/"+run+".yaml", targets)
+		require.NoError(t, err)
+		return e
+	}
+
+	name, isCeiling := strings.CutSuffix(run, "-ceiling")
+	e := studytest.LoadExperiment(t, name)
+	if isCeiling || command[1] == "simulate" {
+		require.NoError(t, e.Set("topology", "simulated"))
+	}
+	if regexp.MustCompile(`(?m)^\w+ ` + run + ` .*--cores 0`).MatchString(script) {
+		require.NoError(t, e.Set("cores", "0"))
+	}
+	return e
+}
+
+// A change to an experiment must not break the page, which would show only after all measurements.
+func TestResultsPageMatchesExperiments(t *testing.T) {
+	script := readFile(t, "../../../../scripts/results")
+	runs, out := t.TempDir(), t.TempDir()
+	for _, match := range regexp.MustCompile(`\.Run "(.+?)"`).FindAllStringSubmatch(pageTemplate, -1) {
+		name := match[1]
+		simulated := studytest.Simulate(t, experimentOf(t, script, name), 1)
+		run := runtest.NewBuilder(1, simulated.Experiment).Run
+		run.Variants = simulated.Variants
+		run.Trials = simulated.Trials
+		for i := range run.Trials {
+			run.Trials[i].BytesPerS = run.Trials[i].OpsPerS // which every link can carry
+			run.Trials[i].Processes = map[string]results.Process{"node1": {RSSBytes: 2 << 30, HeapBytes: 1 << 30}}
+		}
+		runtest.Save(t, filepath.Join(runs, name), run)
+	}
+	_, err := writePage(runs, out, pageTemplate)
+	require.NoError(t, err)
+
+	page := readFile(t, out, "results.md")
+	assert.Regexp(t, "^<!-- Generated", page)
+	assert.Contains(t, page, "\n> `raftbench run ")
+	assert.Regexp(t, "\\| raftkv, `calls=unary` \\|.*\\| baseline \\|", page)
+	assert.Contains(t, page, "| raftkv, `calls=batched` |")
+
+	const body = `\n(([^#\n].*)?\n)+` // lines other than headings
+	assert.Regexp(t, `## Cluster size`+body+`\*\*Simulated\*\*: .*2-core nodes`, page)
+	assert.Regexp(t, `\*\*Simulated\*\*.*inflight-messages=2.*packing=entry`, page)
+	assert.Regexp(t, `## Reads`+body+`\*\*Measured\*\*.*`+body+`\*\*Simulated\*\*`, page)
+	assert.Contains(t, readFile(t, out, "images", "results-failover.svg"), "Simulated")
+	assert.Contains(t, readFile(t, out, "images", "results-cliff.svg"), "above 32 KiB")
+}

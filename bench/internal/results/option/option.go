@@ -1,0 +1,116 @@
+// Package option translates between raftlab's settings and the options of the software that a preset imitates.
+// It tells --explain what a user of that software can change, and words a change in that user's terms.
+//
+// A configuration is a map from the keys of settings to their values, as in results.Variant.Config.
+package option
+
+import (
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"raftlab/bench/internal/results/param"
+	"raftlab/kv/setting"
+)
+
+// Option is something that the users of other software can change. It has either a Name or a Place.
+type Option struct {
+	// Name is what that software calls it, such as MaxAppendEntries. All its Settings then have one value.
+	Name string `json:"name,omitempty" yaml:"name"`
+	// Place names the user's own code that decides each of the Settings, such as "your transport".
+	Place string `json:"in,omitempty" yaml:"in"`
+	// Settings are the names of the settings for which it stands.
+	Settings []string `json:"settings" yaml:"settings"`
+	// Needs is a setting with the value without which it does not stand for them, such as chunking=none, or "".
+	Needs string `json:"needs,omitempty" yaml:"needs"`
+	// Unit is a unit of size or time, such as B or ms, or "" for a count. Any other word, such as "entries" for a
+	// setting in bytes, does not convert, so only the factor of a change is known.
+	Unit string `json:"unit,omitempty" yaml:"unit"`
+	// Min is the lowest valid value, in Unit.
+	Min float64 `json:"min,omitempty" yaml:"min"`
+	// Max is the highest valid value in Unit, or 0 if there is none.
+	Max float64 `json:"max,omitempty" yaml:"max"`
+}
+
+// List holds the options of some software. An empty list stands for raftkv itself, whose options are its settings.
+type List []Option
+
+// For returns the first option that stands for the setting with the given key in a configuration, and whether
+// there is one.
+func (l List) For(key string, config map[string]string) (Option, bool) {
+	for _, o := range l {
+		name, value, _ := strings.Cut(o.Needs, "=")
+		if slices.Contains(o.Settings, setting.NameOf(key)) && config[name] == value {
+			return o, true
+		}
+	}
+	return Option{}, false
+}
+
+// Allows reports whether a user can give some settings of a configuration new values.
+func (l List) Allows(change, config map[string]string) bool {
+	changed := with(config, change)
+	for key := range change {
+		if _, ok := l.For(key, changed); !ok && len(l) > 0 {
+			return false
+		}
+	}
+	return true
+}
+
+func with(config, change map[string]string) map[string]string {
+	changed := maps.Clone(config)
+	maps.Copy(changed, change)
+	return changed
+}
+
+// Converts reports whether a value of the option's settings can be given in its unit.
+func (o Option) Converts() bool {
+	_, ok := param.NewField("", "1"+o.Unit).Number()
+	return ok
+}
+
+// Clamp returns the value of a setting that is nearest to the given one and within the option's range.
+func (o Option) Clamp(f param.Field, config map[string]string) string {
+	scale := o.scale(f.Name, config)
+	x, isNumber := o.amount(f, config)
+	limit := o.Min
+	switch {
+	case !isNumber || !o.Converts():
+		return f.Value
+	case o.Max > 0 && x > o.Max:
+		limit = o.Max
+	case x >= o.Min:
+		return f.Value
+	}
+	if f.Name == param.ElectionTicks.Name {
+		return formatNumber(math.Floor(round(limit / scale)))
+	}
+	return formatNumber(limit) + o.Unit
+}
+
+// amount converts the value of a setting to the option's unit. If that is impossible, the result is at least
+// proportional to the right one.
+func (o Option) amount(f param.Field, config map[string]string) (x float64, isNumber bool) {
+	x, isNumber = f.Number()
+	return round(x * o.scale(f.Name, config)), isNumber
+}
+
+// scale returns the amount of the option that corresponds to one byte, second or item of a setting.
+func (o Option) scale(key string, config map[string]string) float64 {
+	unit, ok := param.NewField("", "1"+o.Unit).Number()
+	switch {
+	case !ok:
+		return 1
+	case key == param.ElectionTicks.Name: // other software measures this timeout in time
+		return param.Tick.Of(config).Seconds() / unit
+	}
+	return 1 / unit
+}
+
+// round removes the error of a conversion between decimal units.
+func round(x float64) float64 { return math.Round(x*1e6) / 1e6 }
+
+func formatNumber(x float64) string { return strconv.FormatFloat(x, 'f', -1, 64) }

@@ -1,0 +1,87 @@
+package option_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"raftlab/bench/internal/results/option"
+	"raftlab/bench/internal/results/param"
+)
+
+var (
+	library = option.List{
+		{Name: "MaxEntries", Settings: []string{"append-count", "batch-count"}, Min: 2, Max: 1024},
+		{Name: "timeout", Settings: []string{"election-ticks"}, Unit: "ms", Max: 2550},
+		{Name: "trailing", Settings: []string{"log-retention"}, Unit: "entries"},
+		{Name: "snapshot_chunk", Settings: []string{"chunk-size"}, Needs: "chunking=none", Unit: "KiB", Max: 4096},
+		{Name: "Compress", Settings: []string{"compression"}},
+		{Place: "your transport", Settings: []string{"chunking", "chunk-size"}},
+	}
+	config = map[string]string{
+		"append-count": "64", "batch-count": "64", "append-count@2": "0", "tick": "100ms", "election-ticks": "10",
+		"log-retention": "64MiB", "chunking": "none", "chunk-size": "3MiB", "compression": "none",
+	}
+)
+
+func parseKey(flags string) param.Key {
+	var key param.Key
+	for flag := range strings.FieldsSeq(flags) {
+		name, value, _ := strings.Cut(flag, "=")
+		key = append(key, param.NewField(name, value))
+	}
+	return key
+}
+
+func TestWords(t *testing.T) {
+	for _, tt := range []struct{ change, label, instruction string }{
+		{"append-count=256 batch-count=256", "MaxEntries=256", "raise MaxEntries from 64 to 256"},
+		{"election-ticks=3", "timeout=300 ms", "lower timeout from 1000 to 300 ms"},
+		{"log-retention=256MiB", "trailing ×4", "raise trailing by a factor of 4"},
+		{"log-retention=16MiB", "trailing ÷4", "lower trailing by a factor of 4"},
+		{"chunk-size=768KiB", "snapshot_chunk=768 KiB", "lower snapshot_chunk from 3072 to 768 KiB"},
+		{"append-count@2=8", "MaxEntries@2=8", "use MaxEntries@2=8"},
+		{"compression=zstd", "compression=zstd (Compress)", "use compression=zstd (Compress)"},
+		{"inflight-messages=8", "inflight-messages=8", "use inflight-messages=8"},
+		{
+			"chunking=paced chunk-size=32KiB", "chunking=paced chunk-size=32KiB",
+			"use chunking=paced chunk-size=32KiB in your transport",
+		},
+		{
+			"batch-count=16 chunking=raft", "MaxEntries=16 chunking=raft",
+			"lower MaxEntries from 64 to 16 and use chunking=raft in your transport",
+		},
+	} {
+		assert.Equal(t, tt.label, library.Label(parseKey(tt.change), config))
+		assert.Equal(t, tt.instruction, library.Instruction(parseKey(tt.change), config))
+	}
+}
+
+func TestWordsWithoutOptions(t *testing.T) {
+	change := parseKey("inflight-messages@1=8 append-count=0 batching=none")
+	const want = "inflight-messages@1=8 (MaxInflightMsgs) append-count=0 (unlimited) batching=none"
+	assert.Equal(t, want, option.List{}.Label(change, config))
+	assert.Equal(t, "use "+want, option.List{}.Instruction(change, config))
+}
+
+func TestClamp(t *testing.T) {
+	for flag, want := range map[string]string{
+		"append-count=256":   "256",
+		"append-count=2048":  "1024",
+		"append-count=1":     "2",
+		"election-ticks=40":  "25",
+		"chunk-size=12MiB":   "4096KiB",
+		"log-retention=1GiB": "1GiB",
+	} {
+		f := parseKey(flag)[0]
+		o, _ := library.For(f.Name, config)
+		assert.Equal(t, want, o.Clamp(f, config), flag)
+	}
+}
+
+func TestAllows(t *testing.T) {
+	assert.True(t, library.Allows(map[string]string{"batch-count@2": "1", "chunking": "raft"}, config))
+	assert.False(t, library.Allows(map[string]string{"batch-count": "1", "batching": "none"}, config))
+	assert.True(t, option.List{}.Allows(map[string]string{"batching": "none"}, config))
+}

@@ -1,0 +1,109 @@
+package option
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"raftlab/bench/internal/results/param"
+	"raftlab/internal/humanize"
+	"raftlab/kv/setting"
+)
+
+// step is the change of one option, or of one setting that is none.
+type step struct {
+	label string // as in a table
+	order string // as an imperative, if there is a better one than "use" and the label
+	place string // see [Option.Place]
+}
+
+// Label names the change that gives some settings of a configuration new values: "MaxAppendEntries=256", or
+// "TrailingLogs ×4" if the unit does not convert. With an empty list, it adds the option of Raft or gRPC that a
+// setting maps to: "inflight-messages=4 (MaxInflightMsgs)".
+func (l List) Label(change param.Key, config map[string]string) string {
+	var labels []string
+	for _, s := range l.steps(change, config) {
+		labels = append(labels, s.label)
+	}
+	return strings.Join(labels, " ")
+}
+
+// Instruction words such a change as an imperative in lowercase: "raise MaxAppendEntries from 64 to 256", or
+// "use chunking=fragment in your transport".
+func (l List) Instruction(change param.Key, config map[string]string) string {
+	var clauses []string
+	steps := l.steps(change, config)
+	for len(steps) > 0 {
+		first := steps[0]
+		steps = steps[1:]
+		if first.order != "" {
+			clauses = append(clauses, first.order)
+			continue
+		}
+		words := []string{"use", first.label}
+		for ; len(steps) > 0 && steps[0].order == "" && steps[0].place == first.place; steps = steps[1:] {
+			words = append(words, steps[0].label)
+		}
+		if first.place != "" {
+			words = append(words, "in", first.place)
+		}
+		clauses = append(clauses, strings.Join(words, " "))
+	}
+	return humanize.List(clauses)
+}
+
+func (l List) steps(change param.Key, config map[string]string) []step {
+	changed := with(config, nil)
+	for _, f := range change {
+		changed[f.Name] = f.Value
+	}
+	var steps []step
+	var named []string
+	for _, f := range change {
+		o, _ := l.For(f.Name, changed)
+		name := o.Name + strings.TrimPrefix(f.Name, setting.NameOf(f.Name)) // a key may name some nodes
+		switch source := param.MapsTo(f.Name); {
+		case len(l) == 0 && source != "":
+			steps = append(steps, step{label: annotate(f, source)})
+		case o.Name == "":
+			steps = append(steps, step{label: f.Flag(), place: o.Place})
+		case !slices.Contains(named, name):
+			named = append(named, name)
+			steps = append(steps, o.step(name, f, config))
+		}
+	}
+	return steps
+}
+
+// step words the change of a named option, which gives one of its settings a new value.
+func (o Option) step(name string, f param.Field, config map[string]string) step {
+	from, _ := o.amount(param.NewField(f.Name, config[f.Name]), config)
+	to, _ := o.amount(f, config)
+	verb := "raise"
+	if to < from {
+		verb = "lower"
+	}
+	switch {
+	case to == 0, from == 0 && !o.Converts(): // a strategy, or a limit that is off
+		return step{label: annotate(f, name)}
+	case o.Converts():
+		amount := strings.TrimSpace(formatNumber(to) + " " + o.Unit)
+		s := step{label: name + "=" + amount}
+		if from > 0 {
+			s.order = fmt.Sprintf("%s %s from %s to %s", verb, name, formatNumber(from), amount)
+		}
+		return s
+	}
+	sign := "×"
+	if to < from {
+		sign = "÷"
+	}
+	factor := humanize.Number(max(to/from, from/to))
+	return step{label: name + " " + sign + factor, order: fmt.Sprintf("%s %s by a factor of %s", verb, name, factor)}
+}
+
+// annotate returns a setting with its value, followed by its name in other software.
+func annotate(f param.Field, name string) string {
+	f.Note = strings.TrimSuffix(name+"; "+f.Note, "; ")
+	return f.Flag()
+}
