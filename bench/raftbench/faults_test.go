@@ -72,7 +72,7 @@ func checkFailoverTrial(try *attempt, trial *results.Trial, plan string) {
 	}
 	for _, event := range trial.Events {
 		if event.Action != "" {
-			performed = append(performed, event.Action)
+			performed = append(performed, string(event.Action))
 			assert.GreaterOrEqual(try, event.OffsetS, 0.4, name)
 		}
 	}

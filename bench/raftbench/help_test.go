@@ -100,7 +100,7 @@ func TestHelpListsAllEvents(t *testing.T) {
 	_, err := eventscript.Parse("explode")
 	require.Error(t, err)
 	_, forms, _ := strings.Cut(err.Error(), "the valid events are: ")
-	require.Contains(t, forms, eventscript.ActionStallDisk)
+	require.Contains(t, forms, string(eventscript.ActionStallDisk))
 	for form := range strings.SplitSeq(forms, "; ") {
 		assert.Contains(t, entry, form)
 	}

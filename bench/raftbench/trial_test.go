@@ -81,7 +81,7 @@ func checkTrial(t *testing.T, try *attempt, dir string, trial *results.Trial, v 
 func checkJoinEvents(try *attempt, name string, trial *results.Trial, v *results.Variant) {
 	// The shorter window of a profile trial may end before the node has started.
 	joined := len(trial.Events) == 2 || len(trial.Events) == 1 && trial.Kind == results.TrialProfile
-	planned := strings.HasPrefix(v.Config["events"], eventscript.ActionJoin)
+	planned := strings.HasPrefix(v.Config["events"], string(eventscript.ActionJoin))
 	if assert.Equal(try, planned, joined, "%s: events %+v", name, trial.Events) && planned {
 		assert.Equal(try, eventscript.ActionJoin, trial.Events[0].Action, name)
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/results/eventscript"
 	"raftlab/internal/shaper"
 	"raftlab/kv/node"
 	"raftlab/kv/setting"
@@ -74,7 +75,7 @@ func (s *Settings) excessiveDelayReason() string {
 	for _, step := range s.Events {
 		faults := s.ClusterConfig().WorstLink().Faults()
 		base := faults.Delay
-		faults.Delay += step.Delay
+		faults.Delay += step.DelayOf(eventscript.Links)
 		if err := faults.Validate(); err != nil {
 			return fmt.Sprintf("event %q adds to a link-delay of %v: %v", step, base, err)
 		}

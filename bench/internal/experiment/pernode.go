@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/results/eventscript"
 	"raftlab/kv/node"
 	"raftlab/kv/setting"
 )
@@ -125,10 +124,7 @@ func (s *Settings) unmetOnAllNodes(key string) string {
 	field, _ := setting.Lookup(&s.Node, name)
 	appliesToLeader := setting.NamesNode(key, cluster.FirstLeader) ||
 		setting.KeyFor(s.Cluster.PerNode, name, cluster.FirstLeader) == key
-	mayChangeLeader := func(step eventscript.Step) bool {
-		return step.Action != eventscript.ActionJoin && step.Action != eventscript.ActionReconnect
-	}
-	onlyFollowers := !appliesToLeader && !slices.ContainsFunc(s.Events, mayChangeLeader)
+	onlyFollowers := !appliesToLeader && !s.Events.MayChangeLeader()
 
 	even := *s
 	even.Cluster.PerNode = nil

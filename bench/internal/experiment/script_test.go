@@ -8,13 +8,30 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/cluster"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/eventscript"
+	"raftlab/kv/node"
 )
 
 func TestInvalidScriptIsAUsageError(t *testing.T) {
 	_, err := Parse([]byte("name: x\nfixed:\n  events: restart killed at 1s\n"), "x.yaml", targets)
 	assert.ErrorAs(t, err, new(*results.UsageError))
 	assert.ErrorContains(t, err, `x.yaml: line 3: events="restart killed at 1s" restarts a node at 1s`)
+}
+
+// Every action is feasible with a WAL. Without one, exactly those that need a disk are rejected.
+func TestActionConformance(t *testing.T) {
+	cfg := &cluster.Config{Topology: cluster.MultiProcess, Nodes: 5}
+	example := strings.NewReplacer("NODE", "follower", "TIME", "1s")
+	for _, action := range eventscript.Actions() {
+		script, err := eventscript.Parse("kill 5 at 0s; " + example.Replace(action.Forms()[0]))
+		require.NoError(t, err)
+		assert.Empty(t, infeasibleEventReason(script, cfg, node.StorageWAL))
+		needsDisk := action.Resource() == eventscript.Disk || action.Course() == eventscript.RestartsNode
+		reason := infeasibleEventReason(script, cfg, node.StorageMemory)
+		assert.Equal(t, needsDisk, strings.Contains(reason, "requires storage=wal"), "%s: %q", action, reason)
+	}
 }
 
 func TestInfeasiblePlans(t *testing.T) {

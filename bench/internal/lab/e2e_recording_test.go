@@ -115,7 +115,7 @@ func TestRecordingShowsAFailoverAndARestart(t *testing.T) {
 	rec, _ := record(t, "clients: 2, link-delay: 1ms, storage: wal, disk-delay: 1ms, "+
 		"events: kill leader at 100ms; restart killed at 300ms")
 	assert.Equal(t, 90*time.Millisecond, rec.Start)
-	assert.Equal(t, "kill", rec.Faults[0].Action)
+	assert.EqualValues(t, "kill", rec.Faults[0].Action)
 	assert.Empty(t, rec.Lost)
 
 	roles := map[uint64][]string{}

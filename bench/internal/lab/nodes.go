@@ -17,6 +17,7 @@ import (
 	"raftlab/bench/internal/lab/testbed"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/eventscript"
 	"raftlab/bench/internal/results/warning"
 )
 
@@ -79,15 +80,16 @@ func (t *trial) monitorLag(ctx context.Context, recorder *activity.Recorder) *la
 // emulatedLag returns the lag that a variant's delays can cause in a follower that keeps up. An entry
 // may have to wait for the previous one, so each delay counts twice.
 func emulatedLag(s *experiment.Settings) time.Duration {
-	var added, disk time.Duration
+	var addedToLink, addedToDisk, disk time.Duration
 	for _, step := range s.Events {
-		added = max(added, step.Delay)
+		addedToLink = max(addedToLink, step.DelayOf(eventscript.Links))
+		addedToDisk = max(addedToDisk, step.DelayOf(eventscript.Disk))
 	}
 	for _, cfg := range s.NodeConfigs() {
 		disk = max(disk, cfg.DiskDelay, cfg.DiskDelayP99)
 	}
 	link := s.ClusterConfig().WorstLink()
-	return 2 * (link.LinkDelay + link.LinkJitter + added + disk)
+	return 2 * (link.LinkDelay + link.LinkJitter + addedToLink + disk + addedToDisk)
 }
 
 // checkNodes fails the trial if a node has crashed, or if a follower does not keep up.

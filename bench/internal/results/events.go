@@ -1,5 +1,7 @@
 package results
 
+import "raftlab/bench/internal/results/eventscript"
+
 // EventResult describes the planned events of a trial, and how the cluster recovered from them.
 type EventResult struct {
 	// Events lists the injected faults and their consequences.
@@ -31,9 +33,9 @@ type Event struct {
 	// Description says what happened.
 	Description string `json:"description"`
 	// Action is the planned action, such as "kill". It is empty for a consequence.
-	Action string `json:"action,omitempty"`
+	Action eventscript.Action `json:"action,omitempty"`
 	// FailedAction is set in the consequence that the cluster did not carry out a planned action.
-	FailedAction string `json:"failed_action,omitempty"`
+	FailedAction eventscript.Action `json:"failed_action,omitempty"`
 	// Node is the ID of the node that the action applied to. It is 0 for a consequence.
 	Node uint64 `json:"node,omitempty"`
 	// Peer is the node from which a partial partition has separated Node, and otherwise 0.

@@ -16,7 +16,9 @@ func checkFailedJoins(run *results.Run, v *results.Variant) (warning.Warning, bo
 }
 
 // checkFailedEvents says how often the cluster did not carry out an action in a variant's valid trials.
-func checkFailedEvents(run *results.Run, v *results.Variant, action, noun string) (warning.Warning, bool) {
+func checkFailedEvents(
+	run *results.Run, v *results.Variant, action eventscript.Action, noun string,
+) (warning.Warning, bool) {
 	var total, failed int
 	for _, t := range run.TrialsOf(v.ID, results.TrialMeasured) {
 		if t.Outcome != results.OutcomeOK {

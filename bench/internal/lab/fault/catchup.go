@@ -74,7 +74,7 @@ func (inj *Injector) join(s *step) {
 // Prepare partitions the follower that an event of a variant will reconnect, if there is one. Call
 // it before the keys are loaded.
 func Prepare(ctx context.Context, bed *testbed.Testbed, s *experiment.Settings) error {
-	if !s.Events.HasAction(eventscript.ActionReconnect) {
+	if !s.Events.HasCourse(eventscript.EndsInitialFault) {
 		return nil
 	}
 	leader, err := bed.Nodes.Leader(ctx)
@@ -119,7 +119,7 @@ func (inj *Injector) timeReturn(ctx context.Context, c catchUp) {
 			leader, err := inj.leader(ctx)
 			return err == nil && s.separates(c.node, leader)
 		}
-		return s.Action != eventscript.ActionSlow && s.Action != eventscript.ActionTransferLeadership
+		return s.Action.HoldsBackNode()
 	})
 	if isHeldBack {
 		inj.followers.Excuse(c.node)

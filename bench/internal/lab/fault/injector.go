@@ -108,13 +108,13 @@ func Start(
 func (inj *Injector) Wait() { <-inj.done }
 
 // logEvent records an event. action is the planned action, or "" for a consequence of one.
-func (inj *Injector) logEvent(action string, node uint64, format string, args ...any) {
+func (inj *Injector) logEvent(action eventscript.Action, node uint64, format string, args ...any) {
 	inj.log(results.Event{Description: fmt.Sprintf(format, args...), Action: action, Node: node})
 }
 
 // logFailure records that the cluster did not carry out an action. That is a result of the trial, whereas
 // a step that the lab cannot execute makes it invalid.
-func (inj *Injector) logFailure(action, subject string, err error) {
+func (inj *Injector) logFailure(action eventscript.Action, subject string, err error) {
 	if !errors.Is(inj.recovery.Err(), context.Canceled) { // an interrupt is not the cluster's fault
 		inj.log(results.Event{Description: subject + " failed: " + dial.DescribeError(err), FailedAction: action})
 	}
@@ -158,20 +158,25 @@ func (inj *Injector) Err(trialKind string, wasInterrupted bool) error {
 	return inj.err
 }
 
+// errNotImplemented is returned for an action whose course or resource the injector does not know.
+var errNotImplemented = errors.New("package fault does not implement this action")
+
 // startStep is the first task of a step.
 func (inj *Injector) startStep(ctx context.Context, s *step) error {
-	switch s.Action {
-	case eventscript.ActionJoin:
+	switch s.Action.Course() {
+	case eventscript.LastsForDuration, eventscript.LastsUntilRestart:
+		return inj.startFault(ctx, s)
+	case eventscript.AddsNode:
 		inj.join(s)
 		return nil
-	case eventscript.ActionReconnect:
+	case eventscript.EndsInitialFault:
 		return inj.reconnect(ctx, s)
-	case eventscript.ActionRestart:
+	case eventscript.RestartsNode:
 		return inj.restart(ctx, s)
-	case eventscript.ActionTransferLeadership:
+	case eventscript.MovesLeadership:
 		return inj.transferLeadership(ctx, s)
 	}
-	return inj.startFault(ctx, s)
+	return errNotImplemented
 }
 
 // timeElection measures, in the background, how long it takes until a node other than oldLeader is

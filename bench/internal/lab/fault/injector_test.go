@@ -43,7 +43,7 @@ func TestEvents(t *testing.T) {
 		events := s.finish(t)
 		for _, event := range events {
 			if event.Action != "" {
-				actions = append(actions, event.Action)
+				actions = append(actions, string(event.Action))
 			}
 		}
 		assert.Equal(t, "transfer-leadership kill restart slow partition", strings.Join(actions, " "), "%+v", events)

@@ -62,7 +62,7 @@ func (inj *Injector) faultyLinks() map[link]linkState {
 		state := linkState{ends: [2]*cluster.Node{a, b}}
 		for _, s := range inj.steps {
 			if s.isActive && s.separates(a, b) {
-				state.isCut = state.isCut || s.Action != eventscript.ActionSlow
+				state.isCut = state.isCut || s.Action.HoldsBackNode()
 				state.delay = max(state.delay, s.Delay)
 				links[linkBetween(a, b)] = state
 			}
@@ -101,7 +101,7 @@ func (inj *Injector) extendLinkFaults(s *step) {
 func (inj *Injector) logRestored(s *step, description string) {
 	for _, l := range inj.faultyLinks() {
 		if s.separates(l.ends[0], l.ends[1]) {
-			description = fmt.Sprintf("%q ended, but an overlapping fault remained", s)
+			description = s.describeOverlappedEnd()
 		}
 	}
 	inj.log(results.Event{Description: description, Node: s.node.ID})

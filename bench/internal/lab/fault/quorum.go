@@ -20,11 +20,12 @@ const minRecoveryTimeout = 30 * time.Second
 func LosesQuorum(s *experiment.Settings) bool {
 	down := 0
 	for _, step := range s.Events {
-		switch step.Action {
-		case eventscript.ActionKill:
+		switch step.Action.Course() {
+		case eventscript.LastsUntilRestart:
 			down++
-		case eventscript.ActionRestart:
+		case eventscript.RestartsNode:
 			down--
+		case eventscript.LastsForDuration, eventscript.EndsInitialFault, eventscript.AddsNode, eventscript.MovesLeadership:
 		}
 	}
 	return down > 0 && !hasQuorum(s.Cluster.Nodes, down)

@@ -37,26 +37,27 @@ func newSteps(script eventscript.Script, cutOff *cluster.Node) []*step {
 	var steps, kills []*step
 	for _, planned := range script {
 		s := &step{Step: planned}
-		switch s.Action {
-		case eventscript.ActionKill:
+		switch s.Action.Course() {
+		case eventscript.LastsUntilRestart:
 			kills = append(kills, s)
-		case eventscript.ActionRestart: // a valid script has a kill for each restart
+		case eventscript.RestartsNode: // a valid script has a kill for each restart
 			s.kill = kills[len(kills)-1]
 			kills = kills[:len(kills)-1]
-		case eventscript.ActionReconnect:
+		case eventscript.EndsInitialFault:
 			s.node = cutOff
 			s.isActive = true
+		case eventscript.LastsForDuration, eventscript.AddsNode, eventscript.MovesLeadership:
 		}
 		steps = append(steps, s)
 	}
 	return steps
 }
 
-func (s *step) changesLinks() bool { return eventscript.Script{s.Step}.ChangesLinks() }
+func (s *step) changesLinks() bool { return s.Action.Resource() == eventscript.Links }
 
-// needsRunningNodes reports whether the nodes themselves simulate the step's fault.
-func (s *step) needsRunningNodes() bool {
-	return s.changesLinks() || s.Action == eventscript.ActionStallDisk
+// describeOverlappedEnd describes the end of a fault whose resource still has another one.
+func (s *step) describeOverlappedEnd() string {
+	return fmt.Sprintf("%q ended, but an overlapping fault remained", s)
 }
 
 // isInEffect reports whether the step affects its node now. A pause and a stalled disk end with the
@@ -104,8 +105,7 @@ var errNoFollower = errors.New("no follower is running")
 // otherwise.
 func (inj *Injector) unlessNodeIsStarting(s *step, err error) error {
 	for _, earlier := range inj.steps[:slices.Index(inj.steps, s)] {
-		startsNode := earlier.Action == eventscript.ActionRestart || earlier.Action == eventscript.ActionJoin
-		if startsNode && earlier.node == nil {
+		if earlier.Action.StartsNode() && earlier.node == nil {
 			return errNotYet
 		}
 	}

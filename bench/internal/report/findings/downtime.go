@@ -72,14 +72,6 @@ func formatLeaderless(v *answer.VariantSummary) string {
 	return ", including " + duration + " to elect a new leader"
 }
 
-// faultPredicates completes a clause about the node that an action applies to.
-var faultPredicates = map[string]string{
-	eventscript.ActionKill:      "was killed",
-	eventscript.ActionPause:     "was paused",
-	eventscript.ActionPartition: "was partitioned",
-	eventscript.ActionStallDisk: "had its disk stalled",
-}
-
 // formatFirstEvent describes the first event of a variant: "kill leader at 1s" becomes "the leader was
 // killed". It returns "" if there is none.
 func formatFirstEvent(v *results.Variant) string {
@@ -88,9 +80,9 @@ func formatFirstEvent(v *results.Variant) string {
 		return ""
 	}
 	step := script[0]
-	predicate, isFault := faultPredicates[step.Action]
+	predicate := step.Action.Predicate()
 	switch {
-	case !isFault:
+	case !step.Action.TakesNodeOut():
 		return fmt.Sprintf("the event %q", step.WithoutTimes())
 	case step.Peer != "":
 		return formatNode(step.Node) + " " + predicate + " from " + formatNode(step.Peer)

@@ -18,6 +18,7 @@ import (
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/page"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/eventscript"
 	"raftlab/bench/internal/results/param"
 	"raftlab/bench/internal/results/request"
 	"raftlab/bench/internal/results/warning"
@@ -47,7 +48,7 @@ func TestInjection(t *testing.T) {
 		trial.Violations = []string{attack}
 		trial.ErrorsByCode = map[string]uint64{attack: 1}
 		trial.Processes[attack] = results.Process{CPUS: 1}
-		trial.Events = []results.Event{{Description: attack, Action: attack}}
+		trial.Events = []results.Event{{Description: attack, Action: eventscript.Action(attack)}}
 		trial.Profiles = []string{"javascript:alert(4)", "//example.com/x", attack, attack + "/cpu.pb.gz"}
 	}
 	r.Summary.Warnings = []warning.Warning{warning.TargetNote.New("note", attack)}

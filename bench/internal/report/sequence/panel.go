@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"raftlab/bench/internal/report/doc/chart"
-	"raftlab/bench/internal/results/eventscript"
 	"raftlab/bench/internal/results/recording"
 	"raftlab/internal/xslices"
 )
@@ -65,7 +64,7 @@ func (s scene) events() []chart.Moment {
 		if f.Action == "" { // a consequence, such as a new leader, which the lab notices later than the nodes record it
 			continue
 		}
-		label := f.Action
+		label := string(f.Action)
 		if f.Node != 0 {
 			label += " " + nodeName(f.Node)
 		}
@@ -131,7 +130,7 @@ func (s scene) states(node uint64) []chart.Moment {
 		}
 	}
 	for _, f := range s.Recording.Faults {
-		if f.Node == node && f.Action == eventscript.ActionKill {
+		if f.Node == node && f.Action.KillsNode() {
 			states = append(states, chart.Moment{At: f.At, Label: "down", Tooltip: f.Description})
 		}
 	}

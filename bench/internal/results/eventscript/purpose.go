@@ -17,7 +17,7 @@ func (sc Script) IsAboutCatchUp(voters int) bool {
 	if slices.ContainsFunc(sc, func(step Step) bool { return sc.stopsService(step, voters) }) {
 		return false
 	}
-	return sc.HasCatchUp() && !sc.HasAction(ActionTransferLeadership)
+	return sc.HasCatchUp() && !sc.HasCourse(MovesLeadership)
 }
 
 // IsAboutDowntime reports whether a script kills, pauses or partitions the leader, or so many of the given
@@ -25,13 +25,13 @@ func (sc Script) IsAboutCatchUp(voters int) bool {
 func (sc Script) IsAboutDowntime(voters int) bool {
 	sc = sc.seenByLeader()
 	return slices.ContainsFunc(sc, func(step Step) bool {
-		return step.Action != ActionStallDisk && sc.stopsService(step, voters)
+		return step.Action.Impact() == Disables && sc.stopsService(step, voters)
 	})
 }
 
 // stopsService reports whether one of the script's steps may take the leader or the quorum away.
 func (sc Script) stopsService(step Step, voters int) bool {
-	return step.disablesNode() && (mayBeLeader(step.Node) || 2*sc.disabledAt(step.At) >= voters)
+	return step.Action.TakesNodeOut() && (mayBeLeader(step.Node) || 2*sc.disabledAt(step.At) >= voters)
 }
 
 // seenByLeader replaces each partial partition with its effect on replication: a follower that loses
@@ -50,11 +50,6 @@ func (sc Script) seenByLeader() Script {
 		seen = append(seen, step)
 	}
 	return seen
-}
-
-// disablesNode reports whether the step keeps its node from taking part in the cluster.
-func (s Step) disablesNode() bool {
-	return slices.Contains([]string{ActionKill, ActionPause, ActionPartition, ActionStallDisk}, s.Action)
 }
 
 // mayBeLeader reports whether a step's node may be the leader, if none of the earlier steps has
@@ -77,14 +72,14 @@ func (sc Script) disabledAt(at time.Duration) int {
 		}
 		switch {
 		case step.At > at:
-			if step.Action == ActionReconnect {
+			if step.Action.Course() == EndsInitialFault {
 				others = append(others, node)
 			}
-		case step.Action == ActionKill:
+		case step.Action.KillsNode():
 			killed = append(killed, node)
-		case step.Action == ActionRestart:
+		case step.Action.Course() == RestartsNode:
 			killed = killed[:len(killed)-1]
-		case step.disablesNode() && at < step.At+step.Duration:
+		case step.Action.TakesNodeOut() && at < step.At+step.Duration:
 			others = append(others, node)
 		}
 	}

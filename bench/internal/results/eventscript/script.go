@@ -1,5 +1,5 @@
 // Package eventscript parses the value of the events setting, and says what its events mean for a
-// cluster. Package fault executes them.
+// cluster. The table in action.go declares the properties of each [Action], and package fault executes them.
 package eventscript
 
 import (
@@ -22,14 +22,14 @@ type Script []Step
 
 // Step is one event of a Script.
 type Step struct {
-	// Action is one of the Action constants.
-	Action string
+	// Action is what the step does.
+	Action Action
 	// Node is NodeLeader, NodeFollower or a node ID. It is empty if the action takes no node.
 	Node string
 	// Peer is the other end of the only link that a partial partition cuts, in the same form as Node.
 	// It is empty for all other steps.
 	Peer string
-	// Delay is the link delay that ActionSlow adds.
+	// Delay is what an action with the impact Slows adds to its resource; see [Step.DelayOf].
 	Delay time.Duration
 	// At is the time of the event, relative to the start of the window.
 	At time.Duration
@@ -45,18 +45,13 @@ func (s Step) WithoutTimes() string {
 	return text
 }
 
-// The actions of a Step.
-const (
-	ActionKill               = "kill"                // kill a node without a clean shutdown
-	ActionRestart            = "restart"             // restart the node that was killed last
-	ActionPause              = "pause"               // suspend a process; its connections stay open
-	ActionPartition          = "partition"           // cut a node's links to its peers, or to one of them
-	ActionSlow               = "slow"                // add a delay to a node's links
-	ActionStallDisk          = "stall-disk"          // block a node's fsyncs
-	ActionTransferLeadership = "transfer-leadership" // make another node the leader
-	ActionJoin               = "join"                // add an empty node
-	ActionReconnect          = "reconnect"           // heal a follower that was partitioned before the keys were loaded
-)
+// DelayOf returns the delay that the step adds to a resource, or 0 if it adds none.
+func (s Step) DelayOf(r Resource) time.Duration {
+	if s.Action.Resource() != r {
+		return 0
+	}
+	return s.Delay
+}
 
 // The names that a Step can use instead of a node ID.
 const (
@@ -64,22 +59,14 @@ const (
 	NodeFollower = "follower" // the follower with the lowest ID, preferably one without a fault
 )
 
-// stepSyntax lists the forms of each action. NODE is NodeLeader, NodeFollower or a node ID.
-var stepSyntax = []string{
-	"kill NODE at TIME",
-	"restart killed at TIME",
-	"pause NODE at TIME for TIME",
-	"partition NODE at TIME for TIME",
-	"partition NODE from NODE at TIME for TIME",
-	"slow NODE by TIME at TIME for TIME",
-	"stall-disk NODE at TIME for TIME",
-	"transfer-leadership at TIME",
-	"join at TIME",
-	"reconnect at TIME",
-}
-
 // Syntax lists the forms of all steps, separated by semicolons.
-func Syntax() string { return strings.Join(stepSyntax, "; ") }
+func Syntax() string {
+	var forms []string
+	for _, action := range Actions() {
+		forms = append(forms, action.Forms()...)
+	}
+	return strings.Join(forms, "; ")
+}
 
 const emptyScript = "none"
 
@@ -107,13 +94,15 @@ func Parse(text string) (Script, error) {
 // parseStep matches a step against the syntax of its action, word by word.
 func parseStep(text string) (Step, error) {
 	words := strings.Fields(text)
+	var action Action
+	if len(words) > 0 {
+		action = Action(words[0])
+	}
 	var forms, syntax []string
-	for _, form := range stepSyntax {
-		if fields := strings.Fields(form); len(words) > 0 && fields[0] == words[0] {
-			forms = append(forms, strconv.Quote(form))
-			if len(fields) == len(words) {
-				syntax = fields
-			}
+	for _, form := range action.Forms() {
+		forms = append(forms, strconv.Quote(form))
+		if fields := strings.Fields(form); len(fields) == len(words) {
+			syntax = fields
 		}
 	}
 	if forms == nil {
@@ -124,7 +113,7 @@ func parseStep(text string) (Step, error) {
 		return Step{}, errMalformed
 	}
 
-	step := Step{Action: words[0], Text: strings.Join(words, " ")}
+	step := Step{Action: action, Text: strings.Join(words, " ")}
 	for i, word := range words {
 		var err error
 		switch syntax[i] {
@@ -188,19 +177,20 @@ func (sc Script) validateOrder() error {
 	killed := 0
 	hasReconnected := false
 	for _, step := range sc {
-		switch step.Action {
-		case ActionKill:
+		switch step.Action.Course() {
+		case LastsUntilRestart:
 			killed++
-		case ActionRestart:
+		case RestartsNode:
 			if killed == 0 {
 				return fmt.Errorf("restarts a node at %v, when no node has been killed", step.At)
 			}
 			killed--
-		case ActionReconnect:
+		case EndsInitialFault:
 			if hasReconnected {
 				return fmt.Errorf("has a second reconnect at %v, but only one follower is partitioned from the start", step.At)
 			}
 			hasReconnected = true
+		case LastsForDuration, AddsNode, MovesLeadership:
 		}
 	}
 	return nil
@@ -230,13 +220,14 @@ func (sc Script) MissingNodeReason(nodes int) string {
 			return fmt.Sprintf("event %q requires more running nodes than the %d of nodes=%d that are left after %q; "+
 				"restart one first, or raise nodes", step, running, nodes, kills[len(kills)-1])
 		}
-		switch step.Action {
-		case ActionKill:
+		switch step.Action.Course() {
+		case LastsUntilRestart:
 			kills = append(kills, step)
-		case ActionRestart:
+		case RestartsNode:
 			kills = kills[:len(kills)-1]
-		case ActionJoin:
+		case AddsNode:
 			joined++
+		case LastsForDuration, EndsInitialFault, MovesLeadership:
 		}
 	}
 	return ""
@@ -245,9 +236,9 @@ func (sc Script) MissingNodeReason(nodes int) string {
 // minRunningNodes returns the number of nodes that take part in the step, and must already be running.
 func (s Step) minRunningNodes() int {
 	switch {
-	case s.Action == ActionRestart:
+	case s.Action.Course() == RestartsNode:
 		return 0
-	case s.Peer != "", s.Action == ActionTransferLeadership:
+	case s.Peer != "", s.Action.Course() == MovesLeadership:
 		return 2
 	}
 	return 1
@@ -257,15 +248,14 @@ func (s Step) minRunningNodes() int {
 // returns "". The nodes simulate both themselves, so they have to be running.
 func (sc Script) BlockedByPauseReason() string {
 	for i, step := range sc {
-		changesLinks := step.Action == ActionSlow || step.Action == ActionPartition || step.Action == ActionReconnect
-		if !changesLinks && step.Action != ActionStallDisk {
+		if !step.Action.NeedsRunningNodes() {
 			continue
 		}
 		for j, pause := range sc {
 			end, resumesAt := step.At+step.Duration, pause.At+pause.Duration
 			startsDuring := j < i && step.At < resumesAt
 			endsDuring := step.Duration > 0 && pause.At < end && end <= resumesAt
-			if pause.Action == ActionPause && (startsDuring || endsDuring) {
+			if pause.Action.SuspendsProcess() && (startsDuring || endsDuring) {
 				return fmt.Sprintf("event %q must not start or end during %q, "+
 					"because a paused node cannot change its links or its disk", step, pause)
 			}
@@ -312,20 +302,27 @@ func (sc *Script) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// HasAction reports whether any step performs one of the actions.
-func (sc Script) HasAction(actions ...string) bool {
-	return slices.ContainsFunc(sc, func(s Step) bool { return slices.Contains(actions, s.Action) })
-}
-
-// ChangesLinks reports whether any step gives some links faults of their own.
-func (sc Script) ChangesLinks() bool {
-	return sc.HasAction(ActionPartition, ActionSlow, ActionReconnect)
+// HasCourse reports whether the action of any step has the given course.
+func (sc Script) HasCourse(c Course) bool {
+	return sc.has(func(a Action) bool { return a.Course() == c })
 }
 
 // HasCatchUp reports whether any step may end with a node that has to catch up.
-func (sc Script) HasCatchUp() bool {
-	return sc.HasAction(ActionJoin, ActionReconnect, ActionRestart, ActionPause, ActionPartition, ActionStallDisk)
-}
+func (sc Script) HasCatchUp() bool { return sc.has(Action.CausesCatchUp) }
 
 // SendsAllKeys reports whether any step brings in a node that has none of the keys.
-func (sc Script) SendsAllKeys() bool { return sc.HasAction(ActionJoin, ActionReconnect) }
+func (sc Script) SendsAllKeys() bool { return sc.has(Action.BringsEmptyNode) }
+
+// MayChangeLeader reports whether any step may make another node the leader.
+func (sc Script) MayChangeLeader() bool { return sc.has(Action.MayChangeLeader) }
+
+// MayNeedSnapshot reports whether any step may leave a follower so far behind that it needs a snapshot. Even a
+// fault that only slows it can.
+func (sc Script) MayNeedSnapshot() bool {
+	return sc.has(func(a Action) bool { return a.CausesCatchUp() || a.Impact() == Slows })
+}
+
+// has reports whether the action of any step has a property.
+func (sc Script) has(property func(Action) bool) bool {
+	return slices.ContainsFunc(sc, func(s Step) bool { return property(s.Action) })
+}

@@ -40,7 +40,7 @@ func TestParse(t *testing.T) {
 
 func TestParseErrors(t *testing.T) {
 	unknown := func(event string) string {
-		return fmt.Sprintf("has an unknown event %q; the valid events are: %s", event, strings.Join(stepSyntax, "; "))
+		return fmt.Sprintf("has an unknown event %q; the valid events are: %s", event, Syntax())
 	}
 	malformed := func(event, syntax string) string {
 		return fmt.Sprintf("has a malformed event %q; expected %q", event, syntax)
@@ -78,7 +78,7 @@ func TestParseErrors(t *testing.T) {
 }
 
 func drawStep(t *rapid.T) string {
-	words := strings.Fields(rapid.SampledFrom(stepSyntax).Draw(t, "form"))
+	words := strings.Fields(rapid.SampledFrom(strings.Split(Syntax(), "; ")).Draw(t, "form"))
 	for i, word := range words {
 		switch word {
 		case "NODE":

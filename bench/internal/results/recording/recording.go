@@ -4,7 +4,11 @@
 // A recording holds no keys and no values. All its times are offsets from the start of the trial's window.
 package recording
 
-import "time"
+import (
+	"time"
+
+	"raftlab/bench/internal/results/eventscript"
+)
 
 // Recording is one stretch of a trial. Each of its lists is sorted by the time at which the items begin.
 type Recording struct {
@@ -133,8 +137,8 @@ type Fault struct {
 	Node uint64        `json:"node"`
 	At   time.Duration `json:"-"`
 	// Action is a verb of the events setting, such as "kill". It is empty for a consequence.
-	Action      string `json:"action,omitempty"`
-	Description string `json:"description"`
+	Action      eventscript.Action `json:"action,omitempty"`
+	Description string             `json:"description"`
 	// Peer is the node from which a partial partition has separated Node, and otherwise 0.
 	Peer uint64 `json:"peer,omitempty"`
 }

@@ -361,7 +361,7 @@ func (c *lawChecker) checkFaults(trial *results.Trial) {
 	}
 	isKillOnTime := false
 	for _, e := range c.events {
-		i := slices.IndexFunc(trial.Events, func(logged results.Event) bool { return logged.Action == e.action })
+		i := slices.IndexFunc(trial.Events, func(logged results.Event) bool { return string(logged.Action) == e.action })
 		if i < 0 {
 			assert.NotEqual(c.t, results.OutcomeOK, trial.Outcome, "%s lacks the event %s", c.name, e.action)
 			continue

@@ -1,0 +1,64 @@
+package eventscript
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// Every form of every action can be parsed, and is documented.
+func TestActionConformance(t *testing.T) {
+	docs, err := os.ReadFile("../../../../docs/benchmarks.md")
+	require.NoError(t, err)
+	example := strings.NewReplacer("NODE", NodeFollower, "TIME", "1s")
+	for _, action := range Actions() {
+		for _, form := range action.Forms() {
+			step, err := parseStep(example.Replace(form))
+			require.NoError(t, err)
+			assert.Equal(t, action, step.Action)
+			isDocumented := strings.Contains(string(docs), "| `"+form+"` |")
+			assert.True(t, isDocumented, "add %q to the table of events in docs/benchmarks.md", form)
+		}
+	}
+}
+
+// The impact of a fault decides what a script is about.
+func TestImpactDecidesPurpose(t *testing.T) {
+	for text, want := range map[string]struct{ downtime, catchUp bool }{
+		"kill leader at 1s":               {downtime: true},
+		"pause leader at 1s for 1s":       {downtime: true, catchUp: true},
+		"partition leader at 1s for 1s":   {downtime: true, catchUp: true},
+		"stall-disk leader at 1s for 1s":  {catchUp: true},
+		"slow leader by 1ms at 1s for 1s": {},
+		"transfer-leadership at 1s":       {},
+		"join at 1s":                      {catchUp: true},
+		"reconnect at 1s":                 {catchUp: true},
+	} {
+		script, err := Parse(text)
+		require.NoError(t, err)
+		assert.Equal(t, want.downtime, script.IsAboutDowntime(3), text)
+		assert.Equal(t, want.catchUp, script.HasCatchUp(), text)
+	}
+}
+
+func TestInvalidDeclarations(t *testing.T) {
+	for want, spoil := range map[string]func(*declaration){
+		"its resource, its course and its impact": func(d *declaration) { d.impact = 0 },
+		"its gerund":                    func(d *declaration) { d.gerund = "" },
+		"must have a predicate":         func(d *declaration) { d.predicate = "" },
+		"does not implement":            func(d *declaration) { d.course = LastsUntilRestart },
+		"must take a NODE":              func(d *declaration) { d.forms = []string{"by TIME at TIME for TIME"} },
+		`must take "for TIME"`:          func(d *declaration) { d.forms = []string{"NODE by TIME at TIME"} },
+		`must take "by TIME"`:           func(d *declaration) { d.impact = Disables },
+		`must not take "from NODE"`:     func(d *declaration) { d.forms = []string{"NODE from NODE by TIME for TIME"} },
+		`the properties of "slow", and`: func(d *declaration) { d.action = "lag" },
+	} {
+		d := ActionSlow.declaration()
+		spoil(&d)
+		assert.ErrorContains(t, d.validate(declarations), want)
+		assert.Panics(t, func() { mustValidate([]declaration{ActionSlow.declaration(), d}) }, want)
+	}
+}
