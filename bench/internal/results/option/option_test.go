@@ -85,3 +85,16 @@ func TestAllows(t *testing.T) {
 	assert.False(t, library.Allows(map[string]string{"batch-count": "1", "batching": "none"}, config))
 	assert.True(t, option.List{}.Allows(map[string]string{"batching": "none"}, config))
 }
+
+// An option stands for a setting only if the changed configuration has what it needs.
+func TestAllowsChecksNeedsAgainstTheNewValues(t *testing.T) {
+	options := option.List{
+		{Name: "snapshot_chunk", Settings: []string{"chunk-size"}, Needs: "chunking=none"},
+		{Place: "your transport", Settings: []string{"chunking"}},
+	}
+	allows := func(from, to string) bool {
+		return options.Allows(map[string]string{"chunking": to, "chunk-size": "1MiB"}, map[string]string{"chunking": from})
+	}
+	assert.True(t, allows("paced", "none"))
+	assert.False(t, allows("none", "paced"))
+}
