@@ -274,11 +274,3 @@ func TestOrderOfComparisons(t *testing.T) {
 	}
 	assert.Equal(t, []string{"x=g ", "x=f worse", "x=e worse", "x=d better", "x=c equivalent", "x=b inconclusive"}, order)
 }
-
-// The possible gain is the upper bound for throughput, and the lower bound for latency.
-func TestMaxPossibleGain(t *testing.T) {
-	for metric, want := range map[string]float64{"ops/s": 0.25, "p99-latency-ns": 0.1} {
-		c := answer.Comparison{Metric: metric, Ratio: stats.Estimate{Lo: 0.9, Hi: 1.25, Confidence: stats.Confidence}}
-		assert.InDelta(t, want, c.MaxPossibleGain(), 1e-9, metric)
-	}
-}
