@@ -1,0 +1,119 @@
+package advice_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"raftlab/bench/internal/analysis/answer"
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/advice"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/param"
+	"raftlab/bench/internal/testsupport/runtest"
+	"raftlab/internal/humanize"
+)
+
+var (
+	base   = runtest.Quiet
+	double = runtest.Scaled(2, runtest.Quiet)
+	slower = runtest.Scaled(0.7, runtest.Quiet)
+)
+
+// analyze returns the report of a run and its first result. Unlike package reporttest, it does not link the server.
+func analyze(run *results.Run) (*report.Report, *answer.Result) {
+	run = runtest.Planned(run)
+	r := &report.Report{Run: run, Summary: runtest.Summarize(run), Answer: *runtest.Decide(run)}
+	return r, &r.Answer.Results[0]
+}
+
+// compare is like analyze for throughputs by variant name. The first name in alphabetical order is the baseline.
+func compare(byName runtest.Throughputs) (*report.Report, *answer.Result) {
+	return analyze(runtest.Comparison(byName))
+}
+
+func TestRecommend(t *testing.T) {
+	for want, byName := range map[string]runtest.Throughputs{
+		"Keep codec=a. It has 2.0x the throughput of b.":             {"codec=a": double, "codec=b": base},
+		"Use codec=b. It has 2.0x the throughput of a.":              {"codec=a": base, "codec=b": double},
+		"Use conns=2. Its throughput is 2.0x as high as with 1.":     {"conns=1": base, "conns=2": double},
+		"Use codec=a or b. Their throughput differs by at most 1%.":  {"codec=a": base, "codec=b": base},
+		"Keep codec=a. Its throughput is 43% higher than with none.": {"codec=a": base, "codec=none": slower},
+	} {
+		assert.Equal(t, want, advice.Recommend(compare(byName)))
+	}
+}
+
+func TestRecommendTheOnlyVariantThatWorks(t *testing.T) {
+	run := runtest.FailVariant(runtest.Comparison(runtest.Throughputs{"codec=a": base, "codec=b": base}), "v02", "crash")
+	assert.Equal(t, "Keep codec=a: no other variant handles this load.", advice.Recommend(analyze(run)))
+}
+
+func TestAdviseAgainst(t *testing.T) {
+	r, result := compare(runtest.Throughputs{"codec=a": base, "codec=b": runtest.MayGain, "codec=c": slower})
+	assert.Equal(t, "codec=a and b were fastest; avoid c (-30%).", advice.AdviseAgainst(r, result))
+}
+
+func TestStateInconclusive(t *testing.T) {
+	assert.Equal(t, "Inconclusive: with conns=2, throughput may be up to 15% lower or 15% higher than with 1.",
+		advice.StateInconclusive(compare(runtest.Throughputs{"conns=1": base, "conns=2": runtest.MayGain})))
+	assert.Equal(t, "With conns=2, throughput is 2.0x as high as with 1 (one trial). "+
+		"Advice needs at least 4 valid repetitions.",
+		advice.StateInconclusive(compare(runtest.Throughputs{"conns=1": base[:1], "conns=2": double[:1]})))
+}
+
+func TestWhyUndecided(t *testing.T) {
+	for want, other := range map[string][]float64{
+		"the intervals are too wide to rank the variants":                              runtest.MayGain,
+		"a confidence interval needs at least 4 valid repetitions, and this run has 2": base[:2],
+	} {
+		assert.Equal(t, want, advice.WhyUndecided(compare(runtest.Throughputs{"conns=1": base, "conns=2": other})))
+	}
+}
+
+func TestTradeOffBetweenGuaranteesStatesTheirCost(t *testing.T) {
+	r, result := compare(runtest.Throughputs{"nodes=3": base, "nodes=5": slower})
+	assert.Equal(t, "Trade-off: throughput is 1k ops/s with nodes=3 and 700 ops/s with 5 (-30%).",
+		advice.StateTradeOff(r, result))
+}
+
+func TestNameEachNamesASettingOnce(t *testing.T) {
+	for variants, want := range map[string][]string{
+		"codec=a codec=b":                 {"codec=a", "b"},
+		"tls=off tls=on":                  {"tls=off", "tls=on"},
+		"codec=a/conns=1 codec=a/conns=2": {"conns=1", "2"},
+		"codec=a/conns=1 codec=b/conns=2": {"codec=a conns=1", "codec=b conns=2"},
+	} {
+		first, second, _ := strings.Cut(variants, " ")
+		r, _ := compare(runtest.Throughputs{first: base, second: base})
+		assert.Equal(t, want, advice.NameEach(r, "v01", "v02"))
+	}
+}
+
+func TestListNamesSharedSettingsOnce(t *testing.T) {
+	key := func(codec, conns string) param.Key {
+		return param.Key{param.NewField("codec", codec), param.NewField("conns", conns)}
+	}
+	list := func(keys ...param.Key) string { return advice.List(keys, humanize.List) }
+	assert.Equal(t, "codec=a conns=1 and 2", list(key("a", "1"), key("a", "2")))
+	assert.Equal(t, "codec=a conns=1 and codec=b conns=2", list(key("a", "1"), key("b", "2")))
+	assert.Equal(t, "the baseline and codec=a conns=1", list(nil, key("a", "1")))
+}
+
+func TestExplainUnexercised(t *testing.T) {
+	const counter = "batch_count_reached"
+	observed := results.EvidenceOf(counter).Observed
+	explain := func(kind answer.Kind, isLargeEnough bool) []string {
+		r, result := compare(runtest.Throughputs{"batch-count=16": base, "batch-count=64": base})
+		result.Kind = kind
+		result.Unexercised = []answer.Unexercised{
+			{Variants: []string{"v01", "v02"}, Setting: "batch-count", Lacks: counter, IsLargeEnough: isLargeEnough},
+		}
+		return advice.ExplainUnexercised(r, result)
+	}
+	assert.Equal(t, []string{"No advice on batch-count: " + observed + "."}, explain(answer.NotExercised, false))
+	assert.Equal(t, []string{"No advice on batch-count=64: " + observed + "."}, explain(answer.UseGood, false))
+	assert.Equal(t, []string{"With this load, batch-count=16 is large enough: " + observed + "."},
+		explain(answer.UseGood, true))
+}
