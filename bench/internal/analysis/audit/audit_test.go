@@ -135,3 +135,15 @@ func TestWarningsOfAnOnlyTrial(t *testing.T) {
 	warnings := warning.List{{Kind: warning.Election, Subject: "repetition 1"}, {Kind: warning.ExternalCluster}}
 	assert.Equal(t, warning.List{{Kind: warning.Election}}, audit.ForOnlyTrial(warnings))
 }
+
+func TestTrialsThatDoNotCountRaiseNoDoubt(t *testing.T) {
+	run := quietRun()
+	run.Trials[0].Superseded = true
+	run.Trials[0].LagFraction = 0.5
+	run.Trials[1].Kind = results.TrialProfile
+	run.Trials[1].Warnings.Add(warning.Election.New())
+	for i := range 2 {
+		run.Trials[i].LeaderChanges = []results.LeaderChange{{From: 1, To: 2, Phase: results.PhaseWindow}}
+	}
+	assert.Empty(t, audit.Warnings(run, nil))
+}

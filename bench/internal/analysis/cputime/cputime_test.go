@@ -125,3 +125,16 @@ func TestLeaderCoresAreTheMeanOfTheKnownValidTrials(t *testing.T) {
 	assert.InDelta(t, 1, cputime.LeaderCores(&results.Run{Trials: slices.Concat(valid, others)}, "v01"), 1e-9)
 	assert.Zero(t, cputime.LeaderCores(&results.Run{Trials: others}, "v01"))
 }
+
+// The same run must always give the same report.
+func TestTopTenBreakTiesByName(t *testing.T) {
+	var functions []results.ProfileFunction
+	for _, name := range "tsrqponmlkjihgfedcba" {
+		functions = append(functions, results.ProfileFunction{Name: string(name), Flat: 50})
+	}
+	var names []string
+	for _, share := range summarize(nil, profiled("v01", functions...)).Leaders[0].Flat {
+		names = append(names, share.Name)
+	}
+	assert.Equal(t, []string{"a", "b", "c", "d", "e", "f", "g", "h", "i", "j"}, names)
+}

@@ -10,6 +10,7 @@ import (
 	"raftlab/bench/internal/analysis/drift"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/warning"
+	"raftlab/bench/internal/stats"
 	"raftlab/bench/internal/testsupport/runtest"
 )
 
@@ -82,4 +83,11 @@ func TestSpeedByHalfOfAClosedLoop(t *testing.T) {
 	assert.InDelta(t, 1, ratio(20, 24), 1e-9, "each client may complete one more operation")
 	assert.InDelta(t, 1.25, ratio(20, 25), 1e-9)
 	assert.True(t, math.IsNaN(ratio(9, 40)), "too few operations")
+}
+
+// Each variant is one more chance of a false alarm, so their intervals must hold simultaneously.
+func TestConfidenceIsCorrectedForTheNumberOfVariants(t *testing.T) {
+	warnings := drift.Check(runtest.Drifting(map[string]float64{"v01": 0.6, "v02": -0.4}, "0"))
+	require.Len(t, warnings, 2)
+	assert.InDelta(t, stats.Confidence, warnings[0].Estimate.Confidence*warnings[1].Estimate.Confidence, 1e-9)
 }

@@ -35,8 +35,10 @@ func TestCountChanges(t *testing.T) {
 		group string // of which the first two are compared
 		want  int
 	}{
-		"independent settings":        {group: "a=1 b=1; a=2 b=2; a=1 b=2; a=2 b=1", want: 2},
-		"settings that vary together": {group: "a=1 b=1; a=2 b=2", want: 1},
+		"independent settings":         {group: "a=1 b=1; a=2 b=2; a=1 b=2; a=2 b=1", want: 2},
+		"settings that vary together":  {group: "a=1 b=1; a=2 b=2", want: 1},
+		"the first follows the second": {group: "a=1 b=1; a=2 b=2; a=2 b=3", want: 1},
+		"the second follows the first": {group: "a=1 b=1; a=2 b=2; a=3 b=2", want: 1},
 		"a strategy and its part": {
 			group: "batching=greedy linger=0s; batching=linger linger=1ms; batching=linger linger=2ms; " +
 				"batching=none linger=0s",

@@ -21,7 +21,7 @@ var (
 	slower = runtest.Scaled(0.7, runtest.Quiet)
 )
 
-// analyze returns the report of a run and its first result. Unlike package reporttest, it does not link the server.
+// analyze returns the report of a run and its first result. No study has worded it yet.
 func analyze(run *results.Run) (*report.Report, *answer.Result) {
 	run = runtest.Planned(run)
 	r := &report.Report{Run: run, Summary: runtest.Summarize(run), Answer: *runtest.Decide(run)}
@@ -116,4 +116,11 @@ func TestExplainUnexercised(t *testing.T) {
 	assert.Equal(t, []string{"No advice on batch-count=64: " + observed + "."}, explain(answer.UseGood, false))
 	assert.Equal(t, []string{"With this load, batch-count=16 is large enough: " + observed + "."},
 		explain(answer.UseGood, true))
+}
+
+func TestAnotherStoreIsNotNamedByTheDefaultsOfRaftkv(t *testing.T) {
+	run := runtest.Comparison(runtest.Throughputs{"calls=batched/target=raftkv": base, "target=etcd": base})
+	run.Variants[1].Config["calls"] = "unary"
+	r, _ := analyze(run)
+	assert.Equal(t, "etcd", advice.NameEach(r, "v02", "v01")[0])
 }

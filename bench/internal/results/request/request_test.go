@@ -92,3 +92,9 @@ func TestFixedSettingsAreNotVaried(t *testing.T) {
 	assert.True(t, r.Has("storage"))
 	assert.False(t, r.Has("duration"), "it is no setting")
 }
+
+// Only the name of a flag says whether it has an argument.
+func TestArgumentMayBeTheWordTrue(t *testing.T) {
+	r := request.Request{Program: "raftbench", Image: "true", Verify: true}
+	assert.Equal(t, "raftbench run --image true --verify", r.String())
+}

@@ -51,3 +51,7 @@ func TestBreakdownWithoutTheClientsTotal(t *testing.T) {
 	assert.True(t, b.ServerOnly)
 	assert.InDelta(t, 100, b.TotalNs, 0)
 }
+
+func TestBreakdownThatDoesNotAddUpHasNoTimes(t *testing.T) {
+	assert.Zero(t, stage.NewBreakdown(parts, 200).Of(stage.Queue))
+}
