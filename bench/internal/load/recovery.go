@@ -68,18 +68,19 @@ func (r *recovery) pending() uint32 { return r.seen.Load() &^ r.resumed.Load() }
 // ends.
 func (e *execution) awaitsRecovery() bool { return e.cfg.RecoveryTimeout > 0 && !e.isSlice }
 
-// complete records what is needed to find outages, for any operation whether it is counted or not.
-func (e *execution) complete(client int, class Class, due, start, end time.Duration, err error) {
+// noteCompletion records what is needed to find outages, for any operation whether it is counted or not.
+func (c *client) noteCompletion(o *operation) {
+	e := c.e
 	if e.awaitsRecovery() {
-		e.recovery.add(class, err == nil && end >= e.windowEnd())
+		e.recovery.add(o.op.class(), o.result.Err == nil && o.end >= e.windowEnd())
 	}
-	if e.cfg.MaxCompletions > 0 && end >= e.windowStart() {
-		e.recorder.shard(client).recordCompletion(Completion{
-			End:       end - e.windowStart(),
-			ServiceUs: uint32(min((end - start).Microseconds(), math.MaxUint32)),
-			WaitUs:    uint32(min(max(0, start-due).Microseconds(), math.MaxUint32)),
-			Class:     class,
-			Failed:    err != nil,
+	if e.cfg.MaxCompletions > 0 && o.end >= e.windowStart() {
+		c.shard.recordCompletion(Completion{
+			End:       o.end - e.windowStart(),
+			ServiceUs: uint32(min((o.end - o.start).Microseconds(), math.MaxUint32)),
+			WaitUs:    uint32(min(max(0, o.start-o.due).Microseconds(), math.MaxUint32)),
+			Class:     o.op.class(),
+			Failed:    o.result.Err != nil,
 		})
 	}
 }
@@ -87,19 +88,21 @@ func (e *execution) complete(client int, class Class, due, start, end time.Durat
 // probe sends uncounted operations after the window until one of each class has been acknowledged.
 // A target that fails operations immediately leaves nothing in flight, so without a probe its
 // recovery would go unnoticed.
-func (e *execution) probe(ctx context.Context, client int, sender Sender, work *workload) {
+func (c *client) probe(ctx context.Context) {
+	e := c.e
 	e.waitForWindowEnd(ctx)
 	for ctx.Err() == nil && e.recovery.pending() != 0 {
-		class := work.next().class()
-		if e.recovery.pending()&(1<<class) == 0 {
-			work.finishInsert(false)
+		op := c.work.next()
+		if e.recovery.pending()&(1<<op.class()) == 0 {
+			c.work.finishInsert(false)
 			continue
 		}
-		start := e.now()
-		result, end := e.perform(ctx, client, sender, work, start)
-		e.logRequest(client, &work.op, &result, start, end)
-		e.complete(client, class, start, start, end, result.Err)
-		if result.Err != nil && timer.Sleep(ctx, probeInterval) != nil {
+		now := e.now()
+		o := operation{op: op, ready: now, due: now, start: now}
+		c.perform(ctx, &o)
+		e.logRequest(c.number, op, &o.result, o.start, o.end)
+		c.noteCompletion(&o)
+		if o.result.Err != nil && timer.Sleep(ctx, probeInterval) != nil {
 			return
 		}
 	}

@@ -1,0 +1,156 @@
+package load
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"raftlab/internal/printable"
+)
+
+// account records an operation that has ended, and reports whether the client goes on. See
+// "Accounting" in the package comment.
+func (c *client) account(ctx context.Context, o *operation) bool {
+	e := c.e
+	e.logRequest(c.number, o.op, &o.result, o.start, o.end)
+	c.noteCompletion(o)
+	isAcknowledged := o.result.Err == nil
+	if !isAcknowledged && !c.acceptFailure(ctx, o) {
+		return false
+	}
+
+	w := e.window.Load() // only once, because a cut may replace it
+	if isAcknowledged && !e.isSlice {
+		c.noteForProrating(w, o)
+	}
+	switch {
+	case e.inWindow(w, o.due, o.end), c.needsFirstSample() && o.due >= w.start:
+		c.countInWindow(o)
+	case o.end < w.start || e.countsByDueTime():
+		c.shard.recordWarmup(&o.result)
+	default: // a closed loop had it in flight when the window ended
+		atomicMax(&e.maxOverrun[o.op.class()], uint64(o.end-o.start))
+		atomicMax(&e.lastOverrun, uint64(o.end))
+	}
+	if isAcknowledged && e.cfg.Completed != nil {
+		e.cfg.Completed.Add(1)
+	}
+	return true
+}
+
+// acceptFailure reports whether a failed operation counts as an error of the target. If it does
+// not, it is the client's last.
+func (c *client) acceptFailure(ctx context.Context, o *operation) bool {
+	e := c.e
+	if e.pacer != nil && o.start >= e.windowEnd() && e.stopped.Load() && e.recovered.Load() {
+		return false // the operation is part of Measurement.Backlog
+	}
+	if !e.handleError(ctx, o.op.class(), o.due, o.result.Err) {
+		return false
+	}
+	if !e.countsByDueTime() && o.end >= e.windowEnd() && !c.needsFirstSample() {
+		// The sender retried the operation until after the window, so the window cannot count it.
+		e.abandon(o.op.class(), o.due)
+		return false
+	}
+	return true
+}
+
+// noteForProrating records what prorating needs to know about an acknowledged operation.
+func (c *client) noteForProrating(w *window, o *operation) {
+	switch {
+	case crosses(w.start, o.due, o.end), crosses(w.end, o.due, o.end):
+		c.e.addCrossing(o)
+	case o.due >= w.start && c.e.cfg.mixesSizes():
+		c.shard.innerBytes.Add(valueBytes(o.op, &o.result))
+	}
+}
+
+// addCrossing takes an acknowledged operation that crosses an edge of the window.
+func (e *execution) addCrossing(o *operation) {
+	c := crossing{class: o.op.class(), start: o.due, end: o.end, bytes: e.cfg.bytesOf(o.op, &o.result)}
+	for i := range e.recorder.shards {
+		c.overtaken += float64(e.recorder.shards[i].innerBytes.Load())
+	}
+	e.edges.add(c)
+}
+
+// countInWindow records an operation that belongs to the window.
+func (c *client) countInWindow(o *operation) {
+	if c.e.countsOnly {
+		c.e.count(&o.result)
+		c.shard.recordWarmup(&o.result)
+	} else {
+		c.shard.record(o.op, &o.result, &timing{
+			response: o.end - o.due,
+			service:  o.end - o.start,
+			lag:      o.start - max(o.due, o.ready),
+		})
+	}
+	if c.lastEnd == 0 {
+		c.firstStart = o.start
+	}
+	c.lastEnd = o.end
+	atomicMax(&c.e.lastCompletion, uint64(o.end))
+}
+
+// count counts an operation of the window that is kept out of the measurement.
+func (e *execution) count(result *Result) {
+	if result.Err != nil {
+		e.failed.Add(1)
+	} else {
+		e.acknowledged.Add(1)
+	}
+}
+
+// handleError classifies the error of an operation and reports whether the client may continue.
+func (e *execution) handleError(ctx context.Context, class Class, due time.Duration, err error) bool {
+	switch {
+	case ctx.Err() != nil || e.stopped.Load():
+		// The execution canceled the operation, so the error is not the target's.
+		e.abandon(class, due)
+		return false
+	case IsPermanent(err):
+		e.stopped.Store(true)
+		e.cancel(err)
+		return false
+	case e.recorder.firstError.Load() == nil:
+		message := printable.OmitErrorPages(err.Error())
+		e.recorder.firstError.CompareAndSwap(nil, &message)
+	}
+	return true
+}
+
+// abandon counts an operation that was sent but received no response.
+func (e *execution) abandon(class Class, due time.Duration) {
+	e.unfinished.Add(1)
+	if at := time.Duration(e.interruptedAt.Load()); at > due { // the interrupt must not hide a stall
+		atomicMax(&e.maxOverrun[class], uint64(at-due))
+	}
+	if e.pacer == nil || due >= e.windowStart() { // an open loop ignores operations that were due in the warm-up
+		e.abandoned[class].Add(1)
+	}
+}
+
+// countsByDueTime reports whether an operation belongs to the window by the time it was due, as
+// opposed to the time it completed. See "Accounting" in the package comment.
+func (e *execution) countsByDueTime() bool { return e.pacer != nil || e.isSlice }
+
+// inWindow reports whether an operation belongs to the window.
+func (e *execution) inWindow(w *window, due, end time.Duration) bool {
+	at := end
+	if e.countsByDueTime() {
+		at = due
+	}
+	return at >= w.start && at < w.end
+}
+
+// atomicMax raises a to v if it is lower.
+func atomicMax(a *atomic.Uint64, v uint64) {
+	for {
+		old := a.Load()
+		if v <= old || a.CompareAndSwap(old, v) {
+			return
+		}
+	}
+}
