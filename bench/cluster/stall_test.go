@@ -41,9 +41,10 @@ func TestStall(t *testing.T) {
 	defer func() {
 		assert.NoError(t, client.Close())
 	}()
-	cfg := load.Config{
-		Clients: 4, Keys: 1000, KeyDistribution: load.Uniform, ValueSize: 64,
-		Seed: 1, Warmup: 500 * time.Millisecond, Duration: window,
+	cfg := load.Plan{
+		Config:   load.Config{Clients: 4, Keys: 1000, KeyDistribution: load.Uniform, ValueSize: 64, Seed: 1},
+		Warmup:   500 * time.Millisecond,
+		Duration: window,
 	}
 
 	// The machine itself may stall and spoil a window, but is unlikely to spoil three in a row.
@@ -60,7 +61,7 @@ func TestStall(t *testing.T) {
 // checkStallLatencies measures a closed loop and an open loop, and describes the latencies that
 // differ from the prediction.
 func checkStallLatencies(
-	t *testing.T, c *cluster.Cluster, client load.Target, cfg load.Config, stall time.Duration,
+	t *testing.T, c *cluster.Cluster, client load.Target, cfg load.Plan, stall time.Duration,
 ) (failures []string) {
 	t.Helper()
 	fail := func(format string, args ...any) { failures = append(failures, fmt.Sprintf(format, args...)) }
@@ -108,7 +109,7 @@ func checkStallLatencies(
 // runWithStall measures one window with a stall, whose actual length is between minStall and
 // maxStall.
 func runWithStall(
-	t *testing.T, c *cluster.Cluster, client load.Target, cfg load.Config, stall time.Duration,
+	t *testing.T, c *cluster.Cluster, client load.Target, cfg load.Plan, stall time.Duration,
 ) (r *load.Measurement, minStall, maxStall time.Duration) {
 	t.Helper()
 	node := c.Nodes()[0]
@@ -126,11 +127,11 @@ func runWithStall(
 		maxStall = time.Since(before)
 		return err
 	}
-	r, err := load.Run(t.Context(), cfg, client, func(iv load.Interval) {
+	r, err := load.Run(t.Context(), cfg, client, load.Hooks{OnInterval: func(iv load.Interval) {
 		if iv.BeginsWindow() {
 			go func() { stalled <- stop() }()
 		}
-	})
+	}})
 	require.NoError(t, err)
 	require.NoError(t, <-stalled)
 	if r.Errors != 0 || r.Unfinished != 0 {

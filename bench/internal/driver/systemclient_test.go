@@ -43,20 +43,22 @@ func (s *fakeStore) Close() error { return nil }
 
 // The read-back singles out a key whose value is older than the last acknowledged put.
 func TestReadBackDetectsLostPut(t *testing.T) {
-	cfg := load.Config{
-		Clients:         8,
-		Keys:            16,
-		KeyDistribution: load.Uniform,
-		ValueSize:       16,
-		Rate:            1e6, // an open loop sends its operations however slow the machine is
-		Duration:        2 * time.Millisecond,
+	cfg := load.Plan{
+		Config: load.Config{
+			Clients:         8,
+			Keys:            16,
+			KeyDistribution: load.Uniform,
+			ValueSize:       16,
+			Rate:            1e6, // an open loop sends its operations however slow the machine is
+		},
+		Duration: 2 * time.Millisecond,
 	}
 	s := &fakeStore{keys: map[string][]byte{}, lostKey: string(cfg.AppendKey(nil, 3))}
 	connect := func(context.Context, target.Connection) (target.Client, error) { return s, nil }
 	d := driver.FromSystem(target.System{Name: "map", Connect: connect})
 	client, err := d.NewClient(driver.Options{Endpoints: []string{"here"}})
 	require.NoError(t, err)
-	result, err := load.Run(t.Context(), cfg, client, nil)
+	result, err := load.Run(t.Context(), cfg, client, load.Hooks{})
 	require.NoError(t, err)
 	require.Greater(t, result.Operations, uint64(1000))
 
@@ -64,7 +66,7 @@ func TestReadBackDetectsLostPut(t *testing.T) {
 	for i := range keys {
 		keys[i] = i
 	}
-	readings, err := load.ReadBack(t.Context(), cfg, client, keys, cfg.Keys, time.Minute, time.Now())
+	readings, err := load.ReadBack(t.Context(), cfg.Config, load.Bulk{}, client, keys, cfg.Keys, time.Minute, time.Now())
 	require.NoError(t, err)
 	require.Len(t, readings, cfg.Keys)
 	for _, r := range readings {

@@ -122,7 +122,7 @@ func TestAuditTrial(t *testing.T) {
 		tr.result = c.seen
 		measured := &tr.result
 		tr.audit(&load.Measurement{
-			Config:   load.Config{BacklogTimeout: backlogTimeout},
+			Plan:     load.Plan{BacklogTimeout: backlogTimeout},
 			NotFound: c.missing, CountSliceErrors: c.shortErrors, Backlog: c.backlog, FirstError: "a bug",
 		})
 		assertWarning(t, c.want, name, measured.Warnings.String())
@@ -194,10 +194,11 @@ func (s *hangingTarget) Do(ctx context.Context, _ *load.Op) load.Result {
 
 // In the percentiles, unfinished operations count as slower than all others.
 func TestUnfinishedOperationsCountInPercentiles(t *testing.T) {
-	measured, err := load.Run(t.Context(), load.Config{
-		Clients: 2, Keys: 10, ValueSize: 8,
-		Duration: 500 * time.Millisecond, DrainTimeout: time.Millisecond,
-	}, &hangingTarget{}, nil)
+	measured, err := load.Run(t.Context(), load.Plan{
+		Config:       load.Config{Clients: 2, Keys: 10, ValueSize: 8},
+		Duration:     500 * time.Millisecond,
+		DrainTimeout: time.Millisecond,
+	}, &hangingTarget{}, load.Hooks{})
 	require.NoError(t, err)
 	var trial results.Trial
 	trial.LoadResult = results.NewLoadResult(measured)
@@ -211,8 +212,8 @@ func TestUnfinishedOperationsCountInPercentiles(t *testing.T) {
 func TestMaxStageDuration(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const latency = 261 * time.Millisecond
-		cfg := load.Config{Clients: 1, Keys: 1, Duration: time.Second}
-		measured, err := load.Run(t.Context(), cfg, fixedLatencyTarget(latency), nil)
+		cfg := load.Plan{Config: load.Config{Clients: 1, Keys: 1}, Duration: time.Second}
+		measured, err := load.Run(t.Context(), cfg, fixedLatencyTarget(latency), load.Hooks{})
 		require.NoError(t, err)
 		assert.Zero(t, (&measurement{load: measured}).maxStageDuration())
 		assert.InEpsilon(t, latency, (&measurement{load: measured, wasSuspended: true}).maxStageDuration(), 0.01)
@@ -223,11 +224,13 @@ func TestMaxStageDuration(t *testing.T) {
 func TestClientTimesOfAGrowingBacklog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		// One put is due every 5 ms and takes 10 ms, so the last of the 200 ends after 1,005 ms.
-		cfg := load.Config{
-			Clients: 1, Keys: 1, Rate: 200, Arrivals: load.Even, Duration: time.Second,
-			DrainTimeout: time.Minute, BacklogTimeout: time.Minute,
+		cfg := load.Plan{
+			Config:         load.Config{Clients: 1, Keys: 1, Rate: 200, Arrivals: load.Even},
+			Duration:       time.Second,
+			DrainTimeout:   time.Minute,
+			BacklogTimeout: time.Minute,
 		}
-		measured, err := load.Run(t.Context(), cfg, fixedLatencyTarget(10*time.Millisecond), nil)
+		measured, err := load.Run(t.Context(), cfg, fixedLatencyTarget(10*time.Millisecond), load.Hooks{})
 		require.NoError(t, err)
 		stages := results.Stages{Writes: &results.Breakdown{}, Gets: &results.Breakdown{}}
 		stages.SetClientTimes(measured)

@@ -30,33 +30,32 @@ func (p *Planner) PlannedWarmup(s *experiment.Settings) time.Duration {
 }
 
 // planLoad returns a variant's load with its planned lengths, and the ranges within which they may change.
-func (p *Planner) planLoad(s *experiment.Settings, kind string, window time.Duration) load.Config {
+func (p *Planner) planLoad(s *experiment.Settings, kind string, window time.Duration) load.Plan {
 	measure := &p.experiment.Measure
-	cfg := s.LoadConfig()
-	cfg.Warmup = p.PlannedWarmup(s)
-	cfg.Duration = window
+	plan := load.Plan{Config: s.LoadConfig(), Warmup: p.PlannedWarmup(s), Duration: window}
 
 	switch {
 	case p.hasEvents: // they are timed for the planned lengths
 	case s.IsSimulated():
-		minWarmup, minWindow := minCountedLengths(s, &cfg)
-		if cfg.Warmup > 0 {
-			cfg.WarmupRange = measure.WarmupRange.Narrow(minWarmup, load.MaxCountedWarmup)
+		minWarmup, minWindow := minCountedLengths(s, &plan)
+		if plan.Warmup > 0 {
+			plan.WarmupRange = measure.WarmupRange.Narrow(minWarmup, load.MaxCountedWarmup)
 		}
-		cfg.DurationRange = measure.DurationRange.Narrow(minWindow, load.MaxCountedWindow)
-		cfg.Counting = &load.Counting{SetsInterval: !cfg.DurationRange.IsFixed() && !p.experiment.IsExplicit("interval")}
-	case cfg.Rate == 0: // an open loop counts its operations however late they complete
-		cfg.WarmupRange = measure.WarmupRange.Narrow(cfg.Warmup, maxExtendedWarmup)
-		cfg.DurationRange = measure.DurationRange.Narrow(window, maxExtendedWindow)
+		plan.DurationRange = measure.DurationRange.Narrow(minWindow, load.MaxCountedWindow)
+		setsInterval := !plan.DurationRange.IsFixed() && !p.experiment.IsExplicit("interval")
+		plan.Counting = &load.Counting{SetsInterval: setsInterval}
+	case plan.Rate == 0: // an open loop counts its operations however late they complete
+		plan.WarmupRange = measure.WarmupRange.Narrow(plan.Warmup, maxExtendedWarmup)
+		plan.DurationRange = measure.DurationRange.Narrow(window, maxExtendedWindow)
 	}
 	if kind == results.TrialProfile {
-		cfg.DurationRange = load.LengthRange{}
+		plan.DurationRange = load.LengthRange{}
 	}
-	return cfg
+	return plan
 }
 
 // minCountedLengths returns how much of its planned lengths a simulated load keeps, whatever it has counted.
-func minCountedLengths(s *experiment.Settings, planned *load.Config) (warmup, window time.Duration) {
+func minCountedLengths(s *experiment.Settings, planned *load.Plan) (warmup, window time.Duration) {
 	switch {
 	case len(s.Cluster.PerNode) > 0: // it takes seconds to see a follower fall behind
 		return planned.Warmup, planned.Duration
@@ -93,35 +92,35 @@ func (t *trial) recordLengths(l lengths) {
 }
 
 // adoptLengths fixes the lengths of a load, if the trial must have those of an earlier one.
-func (t *trial) adoptLengths(cfg *load.Config) {
+func (t *trial) adoptLengths(plan *load.Plan) {
 	if l := t.pairedLengths[t.job.pairing()]; l != (lengths{}) {
-		cfg.Warmup = l.Warmup
-		cfg.Duration = l.Window
-		cfg.WarmupRange = load.LengthRange{}
-		cfg.DurationRange = load.LengthRange{}
+		plan.Warmup = l.Warmup
+		plan.Duration = l.Window
+		plan.WarmupRange = load.LengthRange{}
+		plan.DurationRange = load.LengthRange{}
 	}
 }
 
 // checkWindow warns if the window of a healthy closed loop was too short for its operations. A time
 // slice never is, and neither is the window of a target that was fast in its warm-up and then stalled.
 func (t *trial) checkWindow(measured *load.Measurement) (w warning.Warning, applies bool) {
-	cfg := &measured.Config
+	plan := &measured.Plan
 	isWhole := len(t.batch.Jobs) == 1 && !measured.Interrupted
 	isHealthy := measured.Errors+measured.Unfinished == 0 && len(t.variant.Settings.Events) == 0
-	needed := float64(minWindowLatencies * cfg.Clients) // each client completes one operation per latency
-	wasFast := float64(measured.WarmupOperations)*cfg.Duration.Seconds() > needed*cfg.Warmup.Seconds()
-	if cfg.Rate > 0 || !isWhole || !isHealthy || wasFast || float64(measured.Operations) >= needed {
+	needed := float64(minWindowLatencies * plan.Clients) // each client completes one operation per latency
+	wasFast := float64(measured.WarmupOperations)*plan.Duration.Seconds() > needed*plan.Warmup.Seconds()
+	if plan.Rate > 0 || !isWhole || !isHealthy || wasFast || float64(measured.Operations) >= needed {
 		return warning.Warning{}, false
 	}
 	latency := max(time.Duration(measured.ResponseAll().ValueAtPercentile(50)), slices.Max(measured.MaxOverrun[:]))
 	w = warning.ShortWindow.New("latencies", minWindowLatencies)
-	if cfg.ThinkTime > 0 && cfg.Duration >= minWindowLatencies*latency { // the pauses explain the low count
+	if plan.ThinkTime > 0 && plan.Duration >= minWindowLatencies*latency { // the pauses explain the low count
 		if measured.Operations > 0 {
 			return warning.Warning{}, false
 		}
-		w.Values["pause"] = cfg.ThinkTime.String()
+		w.Values["pause"] = plan.ThinkTime.String()
 	}
-	w.Estimate.Center = (load.WindowLatencies * (latency + cfg.ThinkTime)).Seconds()
+	w.Estimate.Center = (load.WindowLatencies * (latency + plan.ThinkTime)).Seconds()
 	return w, true
 }
 
@@ -130,7 +129,7 @@ func shortfallWarning(measured *load.Measurement) warning.Warning {
 	s := measured.Shortfall
 	phase, flag, length := "window", "--duration", measured.Window()
 	if s.InWarmup {
-		phase, flag, length = "warm-up", "--warmup", measured.Config.Warmup
+		phase, flag, length = "warm-up", "--warmup", measured.Plan.Warmup
 	}
 	w := warning.BudgetSpent.New("phase", phase, "flag", flag, "needed", s.Needed, "name", s.Name)
 	w.Estimate.Center = length.Seconds() * float64(s.Needed) / float64(max(1, s.Count))

@@ -88,11 +88,11 @@ func (g *loadSource) Run(ctx context.Context, task *generator.Task) (result *gen
 
 // newPool starts a load that runs in time slices, until the generator is closed. It requires a
 // generator in this process.
-func (g *loadSource) newPool(ctx context.Context, cfg load.Config) (pool *load.Pool, err error) {
+func (g *loadSource) newPool(ctx context.Context, plan load.Plan) (pool *load.Pool, err error) {
 	if g.target == nil {
 		return nil, load.Permanent(errors.New("the load of a remote generator cannot be interleaved"))
 	}
-	asGenerator(ctx, func(ctx context.Context) { pool, err = load.NewPool(ctx, cfg, g.target) })
+	asGenerator(ctx, func(ctx context.Context) { pool, err = load.NewPool(ctx, plan, g.target) })
 	if err == nil {
 		g.onClose(pool.Close)
 	}
@@ -138,16 +138,16 @@ func asGenerator(ctx context.Context, fn func(context.Context)) {
 // process, because the load generator must not be the bottleneck.
 func configureRuntime(jobs []Job) (restore func()) {
 	s := &jobs[0].Variant.Settings
-	cfg := s.Node
+	plan := s.Node
 	if s.InProcess() {
-		return cfg.ConfigureRuntime()
+		return plan.ConfigureRuntime()
 	}
 
-	cfg.MemoryLimit = 0
-	cfg.GOMAXPROCS = 0
-	cfg.GOGC = 0
+	plan.MemoryLimit = 0
+	plan.GOMAXPROCS = 0
+	plan.GOGC = 0
 	restoreProcs := generator.RaiseGOMAXPROCS(s.Load.Rate) // an open loop is the only job of its batch
-	restoreSettings := cfg.ConfigureRuntime()
+	restoreSettings := plan.ConfigureRuntime()
 	return func() {
 		restoreSettings()
 		restoreProcs()

@@ -57,7 +57,7 @@ func TestSplitKeepsToTheMemory(t *testing.T) {
 // ones.
 func TestSeedPerRepetition(t *testing.T) {
 	p := newTestPlanner(t, "vary: {clients: [1, 2]}")
-	seed := func(variant, repetition int) uint64 { return newTestTrial(p, variant, repetition).loadConfig().Seed }
+	seed := func(variant, repetition int) uint64 { return newTestTrial(p, variant, repetition).loadPlan().Seed }
 	assert.Equal(t, seed(0, 1), seed(1, 1))
 	assert.NotEqual(t, seed(1, 1), seed(1, 2))
 }
@@ -127,7 +127,7 @@ func TestWhichLengthsAreExtended(t *testing.T) {
 		"fixed: {rate: 10}":                  {},
 		"vary: {events: [none, join at 1s]}": {},
 	} {
-		cfg := newTestTrial(newTestPlanner(t, source), 0, 1).loadConfig()
+		cfg := newTestTrial(newTestPlanner(t, source), 0, 1).loadPlan()
 		assert.Equal(t, want.warmup, !cfg.WarmupRange.IsFixed(), source)
 		assert.Equal(t, want.window, !cfg.DurationRange.IsFixed(), source)
 	}

@@ -54,18 +54,18 @@ func (t *slicedTrial) abandon(err error) {
 
 // warmUp connects the clients, runs the warm-up, and suspends the cluster.
 func (t *slicedTrial) warmUp(ctx context.Context) (err error) {
-	cfg := t.trial.loadConfig()
-	cfg.Requests = t.trial.bed.Capture.Requests()
-	if t.pool, err = t.trial.generator.newPool(ctx, cfg); err != nil {
+	plan := t.trial.loadPlan()
+	if t.pool, err = t.trial.generator.newPool(ctx, plan); err != nil {
 		return err
 	}
+	t.pool.Requests = t.trial.bed.Capture.Requests()
 	t.followers = t.trial.monitorLag(ctx, nil) // the nodes' clocks run on between the slices
 
 	alive, cancel := t.trial.watch(ctx, false)
 	defer cancel()
 	t.followers.Resume()
 	start := time.Now()
-	warmup, err := t.pool.RunSlice(alive, cfg.Warmup, 0)
+	warmup, err := t.pool.RunSlice(alive, plan.Warmup, 0)
 	if err != nil {
 		return cmp.Or(context.Cause(alive), err)
 	}
@@ -82,9 +82,9 @@ func (t *slicedTrial) warmUp(ctx context.Context) (err error) {
 	// The time that each slice skips makes up for a short warm-up. Short slices need no extension
 	// either: with the long ones, even the fewest of them exceed load.WindowLatencies.
 	if !t.trial.batch.usesShortSlices() {
-		window := cfg.WindowFor(max(t.meanLatency, warmup.SlowestLatency))
+		window := plan.WindowFor(max(t.meanLatency, warmup.SlowestLatency))
 		t.extension = float64(window)/float64(t.trial.batch.Window) - 1
-		t.trial.recordLengths(lengths{Warmup: cfg.Warmup, Window: window})
+		t.trial.recordLengths(lengths{Warmup: plan.Warmup, Window: window})
 	}
 	t.followers.Pause(ctx)
 	t.followers.BeginWindow()

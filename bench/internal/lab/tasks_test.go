@@ -25,6 +25,6 @@ func TestTasksUseTheRunningNodes(t *testing.T) {
 	require.NoError(t, trial.connect(t.Context()))
 
 	require.NoError(t, bed.Nodes.Node(1).Kill())
-	task := trial.newBulkTask(generator.ReadBack, trial.loadConfig())
+	task := trial.newBulkTask(generator.ReadBack, trial.loadPlan())
 	assert.Equal(t, []string{bed.Nodes.Node(2).Addr, bed.Nodes.Node(3).Addr}, task.Options.Endpoints)
 }

@@ -31,14 +31,13 @@ func (t *tracker) follow(task *generator.Task) {
 	defer t.mu.Unlock()
 	switch task.Kind {
 	case generator.Preload:
-		task.Load.Completed = &t.keys
+		task.Completed = &t.keys
 		t.totalKeys = task.Load.Keys
 	case generator.Measure:
-		task.Load.Completed = &t.operations
+		task.Completed = &t.operations
 		t.loadStart = time.Now()
 		t.loadEnd = t.loadStart.Add(task.Load.Warmup + task.Load.Duration)
 	default:
-		task.Load.Completed = nil // a read-back copies the configuration of the load
 		return
 	}
 	t.countedAt = time.Now()

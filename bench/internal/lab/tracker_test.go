@@ -32,7 +32,8 @@ func TestTrackerSeesProgressWithinIntervals(t *testing.T) {
 		progress := &tracker{}
 		go func() {
 			for _, kind := range []generator.Kind{generator.Preload, generator.Measure} {
-				task := &generator.Task{Kind: kind, Load: cfg, OnInterval: progress.observe}
+				task := &generator.Task{Kind: kind, Load: cfg}
+				task.OnInterval = progress.observe
 				progress.follow(task)
 				_, err := task.Run(t.Context(), steadyTarget{})
 				assert.NoError(t, err)

@@ -183,7 +183,7 @@ func (t *trial) openGenerator(ctx context.Context) error {
 // waitUntilServing blocks until servers that have just started acknowledge a put. Their ports may
 // accept connections long before that.
 func (t *trial) waitUntilServing(ctx context.Context) error {
-	cfg := t.loadConfig()
+	cfg := t.loadPlan()
 	cfg.Clients = 1
 	cfg.Keys = 1
 	put := func() error {

@@ -63,14 +63,14 @@ func (l *Lab) measureUntilInterrupt(ctx context.Context, t *trial) ([]results.Tr
 // measureWindow runs the load, injects the planned events, collects profiles if the job asks for
 // them, and evaluates the result.
 func (t *trial) measureWindow(ctx context.Context) (err error) {
-	task := t.newTask(generator.Measure, t.loadConfig())
+	task := t.newTask(generator.Measure, t.loadPlan())
 	extraWarmup := t.shiftPhase(ctx, task.Load.Warmup)
 	task.Load.Warmup += extraWarmup
-	task.Load.Interrupt = t.interrupt
-	task.Load.Requests = t.bed.Capture.Requests()
+	task.Interrupt = t.interrupt
+	task.Requests = t.bed.Capture.Requests()
 	early := earlyEnd{served: make(chan struct{}), reached: make(chan struct{})}
 	markServed := sync.OnceFunc(func() { close(early.served) })
-	task.Load.EndWindow = early.reached
+	task.EndWindow = early.reached
 	var profiler *profile.Profiler
 	if options := t.job.Profile; options != nil {
 		processes := profile.Processes{Servers: t.bed, Generator: t.generator.addr, Self: t.selfName()}
@@ -105,15 +105,15 @@ func (t *trial) measureWindow(ctx context.Context) (err error) {
 	task.OnInterval = func(iv load.Interval) {
 		if iv.BeginsWindow() {
 			windowStart = time.Now()
-			cfg := task.Load
-			cfg.Duration = iv.Window
+			plan := task.Load
+			plan.Duration = iv.Window
 			followers.BeginWindow()
 			t.hasWindow.Store(true)
 			if profiler != nil {
 				profiler.SetWindow(iv.Window)
 				profiler.Start(monitorCtx, either(monitorCtx, t.interrupt, early.reached))
 			}
-			monitor.Go(func() { m = t.monitorWindow(monitorCtx, windowStart, &cfg, followers, counted, early) })
+			monitor.Go(func() { m = t.monitorWindow(monitorCtx, windowStart, &plan, followers, counted, early) })
 		}
 		if !iv.Warmup && iv.Operations > 0 {
 			markServed()
@@ -140,8 +140,8 @@ func (t *trial) measureWindow(ctx context.Context) (err error) {
 	}
 
 	m.load = result.Load
-	t.recordLengths(lengths{Warmup: m.load.Config.Warmup - extraWarmup, Window: m.load.Config.Duration})
-	t.loadTime += m.load.Config.Warmup + m.load.Window()
+	t.recordLengths(lengths{Warmup: m.load.Plan.Warmup - extraWarmup, Window: m.load.Plan.Duration})
+	t.loadTime += m.load.Plan.Warmup + m.load.Window()
 	t.evaluate(&m)
 	t.recordUtilization(m.after.At.Sub(m.before.At), &m.busy)
 	if recorder != nil {
@@ -171,15 +171,15 @@ func either(ctx context.Context, a, b <-chan struct{}) <-chan struct{} {
 
 // monitorWindow samples all counters at both ends of the window and injects the planned events in
 // between. The events start after the first sample, which would otherwise block on a paused node.
-// The window ends after cfg.Duration, when counted is closed, or after a catch-up.
+// The window ends after plan.Duration, when counted is closed, or after a catch-up.
 func (t *trial) monitorWindow(
-	ctx context.Context, start time.Time, cfg *load.Config, followers *lag.Monitor,
+	ctx context.Context, start time.Time, plan *load.Plan, followers *lag.Monitor,
 	counted <-chan struct{}, early earlyEnd,
 ) measurement {
-	end := start.Add(cfg.Duration)
+	end := start.Add(plan.Duration)
 	window, cancelWindow := context.WithDeadline(ctx, end)
 	defer cancelWindow()
-	recovery, cancelRecovery := context.WithDeadline(ctx, end.Add(cfg.RecoveryTimeout))
+	recovery, cancelRecovery := context.WithDeadline(ctx, end.Add(plan.RecoveryTimeout))
 	defer cancelRecovery()
 	t.bed.Capture.Begin(ctx, start, t.recordingOffset()) // before the sample, which would count its allocation
 	var first sync.WaitGroup
@@ -204,7 +204,7 @@ func (t *trial) monitorWindow(
 	case <-window.Done():
 	case <-counted:
 	case <-early.reached:
-	case <-cfg.Interrupt:
+	case <-t.interrupt:
 		cancelWindow()
 		cancelRecovery()
 	}

@@ -32,8 +32,8 @@ func (c *client) account(ctx context.Context, o *operation) bool {
 		atomicMax(&e.maxOverrun[o.op.class()], uint64(o.end-o.start))
 		atomicMax(&e.lastOverrun, uint64(o.end))
 	}
-	if isAcknowledged && e.cfg.Completed != nil {
-		e.cfg.Completed.Add(1)
+	if isAcknowledged && e.hooks.Completed != nil {
+		e.hooks.Completed.Add(1)
 	}
 	return true
 }
@@ -61,14 +61,14 @@ func (c *client) noteForProrating(w *window, o *operation) {
 	switch {
 	case crosses(w.start, o.due, o.end), crosses(w.end, o.due, o.end):
 		c.e.addCrossing(o)
-	case o.due >= w.start && c.e.cfg.mixesSizes():
+	case o.due >= w.start && c.e.plan.mixesSizes():
 		c.shard.innerBytes.Add(valueBytes(o.op, &o.result))
 	}
 }
 
 // addCrossing takes an acknowledged operation that crosses an edge of the window.
 func (e *execution) addCrossing(o *operation) {
-	c := crossing{class: o.op.class(), start: o.due, end: o.end, bytes: e.cfg.bytesOf(o.op, &o.result)}
+	c := crossing{class: o.op.class(), start: o.due, end: o.end, bytes: e.plan.bytesOf(o.op, &o.result)}
 	for i := range e.recorder.shards {
 		c.overtaken += float64(e.recorder.shards[i].innerBytes.Load())
 	}

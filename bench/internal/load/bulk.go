@@ -13,18 +13,35 @@ import (
 	"raftlab/internal/timer"
 )
 
+// Bulk paces and monitors [WriteKeys] and [ReadBack]. The zero value sets no limits.
+type Bulk struct {
+	// Rate limits the requests, including their retries.
+	Rate RateLimit `json:",omitempty"`
+	// StallTimeout is how long the call continues without any acknowledged operation. If it is 0,
+	// there is no such limit.
+	StallTimeout time.Duration
+	// Completed, if not nil, counts the keys that are finished. It may be read during the call.
+	Completed *atomic.Int64 `json:"-"`
+
+	// QueueDelay, if not 0, makes WriteKeys keep so few puts in flight that they queue in the target
+	// for only about that long. It is not for deletes or a Subset.
+	QueueDelay time.Duration `json:",omitempty"`
+	// Subset, if not empty, restricts WriteKeys to these of the first Config.Keys keys.
+	Subset KeySet `json:",omitempty"`
+}
+
 // WriteKeys puts or deletes all cfg.Keys keys in ascending order, with cfg.Clients clients in a
 // closed loop. Puts have random values.
 //
-// Failed operations are retried; see also Config.StallTimeout. If retrying does not help, WriteKeys
+// Failed operations are retried; see also Bulk.StallTimeout. If retrying does not help, WriteKeys
 // returns the error.
-func WriteKeys(ctx context.Context, cfg Config, target Target, kind Kind) error {
+func WriteKeys(ctx context.Context, cfg Config, bulk Bulk, target Target, kind Kind) error {
 	cfg.Seed = ^cfg.Seed // so that the values differ from those of the measured load
 	cfg.ReadRatio = 0
 	cfg.ScanRatio = 0
 	cfg.Clients = min(cfg.Clients, cfg.Keys)
 	workloads := newWorkloads(&cfg)
-	ramp, err := newRamp(ctx, &cfg, target)
+	ramp, err := newRamp(ctx, &cfg, bulk, target)
 	if err != nil {
 		return err
 	}
@@ -32,7 +49,7 @@ func WriteKeys(ctx context.Context, cfg Config, target Target, kind Kind) error 
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	write := func(ctx context.Context, client, key int, send Sender) error {
-		if len(cfg.Subset) > 0 && !cfg.Subset.Has(key) {
+		if len(bulk.Subset) > 0 && !bulk.Subset.Has(key) {
 			return nil
 		}
 		if err := ramp.admit(ctx, key); err != nil {
@@ -45,7 +62,7 @@ func WriteKeys(ctx context.Context, cfg Config, target Target, kind Kind) error 
 		ramp.acknowledge()
 		return nil
 	}
-	return forEachKey(ctx, cfg, target, cfg.Keys, cfg.Keys, 0, write)
+	return forEachKey(ctx, cfg.Clients, bulk, target, cfg.Keys, cfg.Keys, 0, write)
 }
 
 // firstReadBackClient is the Access.Client of the first client of ReadBack. It is higher than the
@@ -63,10 +80,11 @@ type Reading struct {
 // first minKeys keys (at least one), and reads the others until timeLimit has passed. The times in
 // the readings are offsets from origin.
 //
-// Failed operations are retried; see also Config.StallTimeout. If retrying does not help, ReadBack
+// Failed operations are retried; see also Bulk.StallTimeout. If retrying does not help, ReadBack
 // returns the error together with the readings of all other keys.
 func ReadBack(
-	ctx context.Context, cfg Config, target Target, keys []int, minKeys int, timeLimit time.Duration, origin time.Time,
+	ctx context.Context, cfg Config, bulk Bulk, target Target,
+	keys []int, minKeys int, timeLimit time.Duration, origin time.Time,
 ) ([]Reading, error) {
 	readings := make([][]Reading, cfg.Clients)
 	read := func(ctx context.Context, client, i int, send Sender) error {
@@ -84,36 +102,36 @@ func ReadBack(
 		readings[client] = append(readings[client], Reading{Key: keys[i], Access: access})
 		return nil
 	}
-	err := forEachKey(ctx, cfg, target, len(keys), max(minKeys, 1), timeLimit, read)
+	err := forEachKey(ctx, cfg.Clients, bulk, target, len(keys), max(minKeys, 1), timeLimit, read)
 	return slices.Concat(readings...), err
 }
 
-// forEachKey calls fn for each i in [0, total), spread over cfg.Clients clients whose senders retry
+// forEachKey calls fn for each i in [0, total), spread over so many clients, whose senders retry
 // failed operations. After timeLimit, it starts only the indexes below minKeys.
 //
 // An error stops only the client that encountered it, because the others may still discover a lost
 // write.
 func forEachKey(
-	ctx context.Context, cfg Config, target Target, total, minKeys int, timeLimit time.Duration,
+	ctx context.Context, clients int, bulk Bulk, target Target, total, minKeys int, timeLimit time.Duration,
 	fn func(ctx context.Context, client, i int, send Sender) error,
 ) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	senders, err := connect(ctx, target, cfg.Clients)
+	senders, err := connect(ctx, target, clients)
 	if err != nil {
 		return err
 	}
-	if cfg.BulkRate.TimeFor(total) > max(timeLimit, 0) {
+	if bulk.Rate.TimeFor(total) > max(timeLimit, 0) {
 		// Each client would claim an index within the time limit, and then wait for its slot beyond it.
-		total = min(total, max(minKeys, 1, int(timeLimit.Seconds()*float64(cfg.BulkRate))))
+		total = min(total, max(minKeys, 1, int(timeLimit.Seconds()*float64(bulk.Rate))))
 	}
 	monitor := &progressMonitor{
-		stallTimeout: cfg.StallTimeout,
-		limiter:      rateLimiter{interval: cfg.BulkRate.TimeFor(1)},
-		completed:    cmp.Or(cfg.Completed, new(atomic.Int64)),
+		stallTimeout: bulk.StallTimeout,
+		limiter:      rateLimiter{interval: bulk.Rate.TimeFor(1)},
+		completed:    cmp.Or(bulk.Completed, new(atomic.Int64)),
 	}
 	if monitor.stallTimeout > 0 {
-		go func() { cancel(monitor.watch(ctx, cmp.Or(cfg.Subset.Len(), total))) }()
+		go func() { cancel(monitor.watch(ctx, cmp.Or(bulk.Subset.Len(), total))) }()
 	}
 
 	start := time.Now()
@@ -133,7 +151,7 @@ func forEachKey(
 		}
 		return nil
 	}
-	errs := make([]error, cfg.Clients)
+	errs := make([]error, clients)
 	var wg sync.WaitGroup
 	for client, sender := range senders {
 		wg.Go(func() { errs[client] = runClient(client, monitor.withRetries(sender)) })
@@ -149,7 +167,7 @@ func forEachKey(
 
 // progressMonitor detects that WriteKeys or ReadBack has stalled.
 type progressMonitor struct {
-	stallTimeout time.Duration // see Config.StallTimeout
+	stallTimeout time.Duration // see Bulk.StallTimeout
 	limiter      rateLimiter
 	completed    *atomic.Int64
 	lastErr      atomic.Pointer[error]

@@ -39,19 +39,20 @@ func failsBetween(from, to time.Duration, failure error) Target {
 
 func TestWriteKeysStallTimeout(t *testing.T) {
 	down := errors.New("no leader")
-	cfg := Config{Clients: 2, Keys: 20_000, StallTimeout: 30 * time.Second}
+	cfg := Config{Clients: 2, Keys: 20_000}
+	bulk := Bulk{StallTimeout: 30 * time.Second}
 	synctest.Test(t, func(t *testing.T) {
 		begin := time.Now()
-		cfg.Completed = new(atomic.Int64)
-		err := WriteKeys(t.Context(), cfg, failsBetween(time.Minute, time.Minute+20*time.Second, down), Put)
+		bulk.Completed = new(atomic.Int64)
+		err := WriteKeys(t.Context(), cfg, bulk, failsBetween(time.Minute, time.Minute+20*time.Second, down), Put)
 		require.NoError(t, err)
-		assert.EqualValues(t, cfg.Keys, cfg.Completed.Load())
-		assert.Greater(t, time.Since(begin), 3*cfg.StallTimeout)
+		assert.EqualValues(t, cfg.Keys, bulk.Completed.Load())
+		assert.Greater(t, time.Since(begin), 3*bulk.StallTimeout)
 	})
 	synctest.Test(t, func(t *testing.T) {
 		begin := time.Now()
-		cfg.Completed = nil
-		err := WriteKeys(t.Context(), cfg, failsBetween(1005*time.Millisecond, time.Hour, down), Put)
+		bulk.Completed = nil
+		err := WriteKeys(t.Context(), cfg, bulk, failsBetween(1005*time.Millisecond, time.Hour, down), Put)
 		require.ErrorContains(t, err, "no progress for 30s after 200 of 20000 keys; last error: no leader")
 		assert.InDelta(t, 32, time.Since(begin).Seconds(), 2)
 	})
@@ -59,15 +60,18 @@ func TestWriteKeysStallTimeout(t *testing.T) {
 
 func TestPermanentErrorStopsImmediately(t *testing.T) {
 	rejected := Permanent(errors.New("database space exceeded"))
-	cfg := Config{Clients: 4, Keys: 10_000, Warmup: time.Second, Duration: time.Minute, StallTimeout: time.Minute}
+	cfg := Plan{Config: Config{Clients: 4, Keys: 10_000}, Warmup: time.Second, Duration: time.Minute}
+	bulk := Bulk{StallTimeout: time.Minute}
 	open := cfg
 	open.Rate = 200
 	phases := map[string]func(context.Context, Target) (any, error){
-		"closed loop": func(ctx context.Context, target Target) (any, error) { return Run(ctx, cfg, target, nil) },
-		"open loop":   func(ctx context.Context, target Target) (any, error) { return Run(ctx, open, target, nil) },
-		"preload":     func(ctx context.Context, target Target) (any, error) { return nil, WriteKeys(ctx, cfg, target, Put) },
+		"closed loop": func(ctx context.Context, target Target) (any, error) { return Run(ctx, cfg, target, Hooks{}) },
+		"open loop":   func(ctx context.Context, target Target) (any, error) { return Run(ctx, open, target, Hooks{}) },
+		"preload": func(ctx context.Context, target Target) (any, error) {
+			return nil, WriteKeys(ctx, cfg.Config, bulk, target, Put)
+		},
 		"read-back": func(ctx context.Context, target Target) (any, error) {
-			return ReadBack(ctx, cfg, target, make([]int, cfg.Keys), cfg.Keys, 0, time.Now())
+			return ReadBack(ctx, cfg.Config, bulk, target, make([]int, cfg.Keys), cfg.Keys, 0, time.Now())
 		},
 		"slice": func(ctx context.Context, target Target) (any, error) {
 			s, err := NewPool(ctx, cfg, target)

@@ -54,8 +54,9 @@ func TestRateBoundsUnmeasuredWork(t *testing.T) {
 			}
 			return nil
 		})
-		cfg := Config{Clients: 256, Keys: 300, StallTimeout: time.Second, BulkRate: 50}
-		err := WriteKeys(t.Context(), cfg, log, Put)
+		cfg := Config{Clients: 256, Keys: 300}
+		bulk := Bulk{StallTimeout: time.Second, Rate: 50}
+		err := WriteKeys(t.Context(), cfg, bulk, log, Put)
 		require.NoError(t, err)
 		for _, at := range log.times {
 			require.LessOrEqual(t, log.count(at, at+time.Second), 50)
@@ -63,7 +64,7 @@ func TestRateBoundsUnmeasuredWork(t *testing.T) {
 
 		// The time limit holds although every client could claim a key at once.
 		log = newRequestLog(func(int) error { return nil })
-		readings, err := ReadBack(t.Context(), cfg, log, make([]int, cfg.Keys), 0, time.Second, time.Now())
+		readings, err := ReadBack(t.Context(), cfg, bulk, log, make([]int, cfg.Keys), 0, time.Second, time.Now())
 		require.NoError(t, err)
 		assert.Len(t, readings, 50)
 	})
@@ -72,8 +73,9 @@ func TestRateBoundsUnmeasuredWork(t *testing.T) {
 // Waiting for the rate limit is no stall.
 func TestStallTimeoutAllowsForTheRate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		cfg := Config{Clients: 1, Keys: 3, StallTimeout: 10 * time.Second, BulkRate: 0.01}
-		err := WriteKeys(t.Context(), cfg, noopTarget{}, Delete)
+		cfg := Config{Clients: 1, Keys: 3}
+		bulk := Bulk{StallTimeout: 10 * time.Second, Rate: 0.01}
+		err := WriteKeys(t.Context(), cfg, bulk, noopTarget{}, Delete)
 		require.NoError(t, err)
 	})
 }

@@ -47,8 +47,8 @@ type operation struct {
 // runClient runs one client through the window and the drain. Its think times end when thinkCtx is done.
 func (e *execution) runClient(ctx, thinkCtx context.Context, number int, sender Sender, work *workload) {
 	c := client{e: e, number: number, sender: sender, work: work, shard: e.recorder.shard(number)}
-	if e.cfg.thinks() {
-		c.think = newThinker(thinkCtx, &e.cfg, number)
+	if e.plan.thinks() {
+		c.think = newThinker(thinkCtx, &e.plan.Config, number)
 		defer c.think.clock.Close()
 	}
 	c.loop(ctx)
@@ -109,7 +109,7 @@ func (c *client) waitInClosedLoop(o *operation) bool {
 func (c *client) waitInOpenLoop(ctx context.Context, o *operation) bool {
 	e := c.e
 	due, claimed := e.pacer.claim()
-	for e.cfg.DropsWarmupBacklog && due < e.windowStart() && e.now() >= e.windowStart() {
+	for e.plan.DropsWarmupBacklog && due < e.windowStart() && e.now() >= e.windowStart() {
 		due, claimed = e.pacer.claim()
 	}
 	o.op = c.work.nextFor(claimed)
@@ -139,7 +139,7 @@ func (c *client) isTooLate(o *operation) bool {
 	if o.due >= e.windowEnd() && !c.needsFirstSample() {
 		return true
 	}
-	return e.cfg.DropsBacklog && o.ready-e.windowEnd() >= e.backlogTimeout()
+	return e.plan.DropsBacklog && o.ready-e.windowEnd() >= e.backlogTimeout()
 }
 
 // needsFirstSample reports whether the client still owes its slice a counted operation.
@@ -149,7 +149,7 @@ func (c *client) needsFirstSample() bool { return c.e.atLeastOne && c.lastEnd ==
 // for the decisions on the lengths and on the number of clients.
 func (c *client) send(ctx context.Context, o *operation) {
 	e := c.e
-	sizesWindow := o.start < e.windowStart() && !e.cfg.hasFixedLengths() || e.cfg.countsWindow()
+	sizesWindow := o.start < e.windowStart() && !e.plan.hasFixedLengths() || e.plan.countsWindow()
 	if sizesWindow {
 		e.classTimes.begin(o.op.class(), o.start)
 	}
@@ -160,7 +160,7 @@ func (c *client) send(ctx context.Context, o *operation) {
 		c.request(ctx, o.op, o.start, o)
 	}
 	if sizesWindow {
-		e.classTimes.end(o.op.class(), o.end, e.cfg.bytesOf(o.op, &o.result))
+		e.classTimes.end(o.op.class(), o.end, e.plan.bytesOf(o.op, &o.result))
 	}
 	e.growth.endOperation(o.end, o.result.Err)
 }

@@ -24,13 +24,13 @@ func TestCompletions(t *testing.T) {
 			return time.Millisecond
 		}
 		f := newFakeTarget(func(ctx context.Context, since time.Duration, _ *Op) Result { return sleep(ctx, serve(since)) })
-		c := testConfig()
+		c := testPlan()
 		c.Clients = 4
 		c.Rate = 100
 		c.Warmup = 2 * time.Second
 		c.Duration = 3 * time.Second
 		c.MaxCompletions = 1 << 20
-		r, err := Run(t.Context(), c, f, nil)
+		r, err := Run(t.Context(), c, f, Hooks{})
 		require.NoError(t, err)
 		var gap, last time.Duration
 		for _, done := range r.Completions {
@@ -49,7 +49,7 @@ func TestCompletions(t *testing.T) {
 		assert.InDelta(t, 50, len(slow), 5, "the operations that waited for a free client are slow too")
 		// If the completions exceed the capacity, none are kept, because a subset would show false gaps.
 		c.MaxCompletions = 100
-		r, err = Run(t.Context(), c, newFakeTarget(fixedLatency(time.Millisecond)), nil)
+		r, err = Run(t.Context(), c, newFakeTarget(fixedLatency(time.Millisecond)), Hooks{})
 		require.NoError(t, err)
 		assert.Empty(t, r.Completions)
 	})
@@ -58,7 +58,7 @@ func TestCompletions(t *testing.T) {
 // If any shard has dropped a completion, the recorder returns none.
 func TestDroppedCompletions(t *testing.T) {
 	for full := range 2 {
-		r := newRecorder(&Config{Keys: 1, MaxCompletions: 2}, 2)
+		r := newRecorder(&Plan{Config: Config{Keys: 1}, MaxCompletions: 2}, 2)
 		for _, shard := range []int{0, 1} {
 			r.shards[shard].recordCompletion(Completion{})
 		}

@@ -1,8 +1,6 @@
 package load
 
 import (
-	"cmp"
-	"sync/atomic"
 	"time"
 
 	"raftlab/kv/setting"
@@ -28,8 +26,9 @@ const (
 	Even = "even"
 )
 
-// Config describes a load. The fields with a setting tag are settings that experiments can vary;
-// see package setting.
+// Config describes a workload: its clients, operations, keys and values. The fields with a setting tag
+// are settings that experiments can vary; see package setting. The others are derived from settings or
+// from the trial. What only some calls need is in [Plan], [Hooks] and [Bulk].
 type Config struct {
 	// Clients is the number of concurrent clients. It must be positive.
 	Clients int `setting:"clients" synonyms:"concurrency,threads" group:"load" role:"load" auto:"0" max:"100000" usage:"number of concurrent clients, each with one operation in flight. If it is unset or auto, an open loop adds clients whenever all are busy, until it has 4,096 clients or 32 MiB of values in flight (default: 64, or fewer for large values; an open loop adds more)"`
@@ -77,69 +76,6 @@ type Config struct {
 	Compressibility float64 `setting:"value-compressibility" group:"data" role:"load" max:"1" usage:"fraction of each value that compression can remove, from 0 to 1; the rest is random data"`
 	// Seed determines the operations of every client.
 	Seed uint64
-
-	// Warmup is how long the load runs before the measurement window.
-	Warmup time.Duration
-	// DropsWarmupBacklog makes an open loop skip the operations of the warm-up that it has not sent when
-	// the window begins. An overloaded target would otherwise spend the window on uncounted operations.
-	DropsWarmupBacklog bool `json:",omitempty"`
-	// Duration is the length of the measurement window.
-	Duration time.Duration
-	// WarmupRange and DurationRange let Run adapt Warmup and Duration, which they must include unless they are
-	// fixed. In an open loop, that requires Counting.
-	WarmupRange, DurationRange LengthRange
-	// Counting, if not nil, makes Run choose from these ranges by its counts instead of the latency alone. It
-	// requires virtual time.
-	Counting *Counting `json:"-"`
-	// Interrupt, if it is closed during the window, ends the window at once and without a drain. The
-	// operations in flight then count neither as acknowledged nor as failed. Only Run uses it.
-	Interrupt <-chan struct{} `json:"-"`
-	// EndWindow, if it is closed during the window, moves the end of the window to that moment. Unlike
-	// after Interrupt, the measurement is like that of a load with a shorter Duration. Only Run uses it.
-	EndWindow <-chan struct{} `json:"-"`
-	// Interval is the resolution of the time series. The default is one second.
-	Interval time.Duration
-	// MaxCompletions is the capacity of Measurement.Completions. Each entry takes 16 bytes.
-	MaxCompletions int
-	// SampledKeys is the maximum number of Measurement.Histories. Each history takes 56 KB.
-	SampledKeys int
-	// Requests, if not nil, receives single operations of Run or of a Pool.
-	Requests *RequestLog `json:"-"`
-
-	// DrainTimeout limits the wait for operations that are in flight when the window ends. In a
-	// closed loop, Run restarts it with each response. The default is ten seconds.
-	DrainTimeout time.Duration
-	// BacklogTimeout shortens DrainTimeout for an open loop that has not yet sent all operations
-	// that were due in the window. The default is DrainTimeout.
-	BacklogTimeout time.Duration
-	// DropsBacklog makes an open loop stop sending at BacklogTimeout, and wait for the operations in
-	// flight as usual. Those that it has not sent are the [Measurement.Backlog], and have not failed.
-	DropsBacklog bool `json:",omitempty"`
-	// RecoveryTimeout limits the wait for a target that is down when the window ends; 0 disables
-	// that wait. One client keeps sending until an operation of each class is acknowledged, and
-	// DrainTimeout and BacklogTimeout start then. Only Run uses it.
-	RecoveryTimeout time.Duration
-
-	// BulkRate limits the requests of WriteKeys and ReadBack, including their retries.
-	BulkRate RateLimit `json:",omitempty"`
-	// BulkQueueDelay, if not 0, makes WriteKeys keep so few puts in flight that they queue in the target
-	// for only about that long. It is not for deletes or a Subset.
-	BulkQueueDelay time.Duration `json:",omitempty"`
-	// Subset, if not empty, restricts WriteKeys to these of the first Keys keys.
-	Subset KeySet `json:",omitempty"`
-	// StallTimeout is how long WriteKeys and ReadBack continue without any acknowledged operation.
-	// If it is 0, there is no such limit.
-	StallTimeout time.Duration
-	// Completed, if not nil, counts the keys that WriteKeys and ReadBack have finished, or the operations
-	// of Run that were acknowledged. It may be read while they run.
-	Completed *atomic.Int64 `json:"-"`
-}
-
-func (c Config) withDefaults() Config {
-	c.Interval = cmp.Or(c.Interval, time.Second)
-	c.DrainTimeout = cmp.Or(c.DrainTimeout, 10*time.Second)
-	c.BacklogTimeout = cmp.Or(c.BacklogTimeout, c.DrainTimeout)
-	return c
 }
 
 func (c *Config) isOpenLoop() bool { return c.Rate > 0 }
@@ -147,8 +83,3 @@ func (c *Config) isOpenLoop() bool { return c.Rate > 0 }
 func (c *Config) thinks() bool { return c.ThinkTime > 0 && !c.isOpenLoop() }
 
 func (c *Config) mixesSizes() bool { return c.Large.Size > 0 || len(c.ValueSizes) > 0 }
-
-func (c *Config) hasFixedLengths() bool { return c.WarmupRange.IsFixed() && c.DurationRange.IsFixed() }
-
-// countsWindow reports whether the length of the window is unknown until it ends.
-func (c *Config) countsWindow() bool { return c.Counting != nil && !c.DurationRange.IsFixed() }

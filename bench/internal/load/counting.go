@@ -50,14 +50,14 @@ const (
 // Counting makes the warm-up and the window of [Run] end on what they have counted. That suits virtual time,
 // in which operations cost real time and seconds do not. Each function may be nil, and must not block.
 type Counting struct {
-	// SetsInterval replaces Config.Interval by a tenth of the expected window.
+	// SetsInterval replaces Plan.Interval by a tenth of the expected window.
 	SetsInterval bool
 	// EndsAtP99 lets the window end once it has enough operations for the p99 of each [Class], which can be
 	// too few for the p99.9.
 	EndsAtP99 bool
 	// Setbacks returns the target's setbacks so far, in a new slice that always has the same order.
 	Setbacks func() []Setback
-	// BacklogTimeout replaces Config.BacklogTimeout by one that suits the length of the window.
+	// BacklogTimeout replaces Plan.BacklogTimeout by one that suits the length of the window.
 	BacklogTimeout func(window time.Duration) time.Duration
 	// OnWindowEnd is called when a window without a fixed length ends, before the drain.
 	OnWindowEnd func()
@@ -104,12 +104,12 @@ func (e *execution) tally() tally {
 	responses, bytes := e.classTimes.totals()
 	t.operations = float64(responses)
 	t.bytes = bytes
-	if e.cfg.isOpenLoop() {
-		t.operations = e.cfg.Rate * t.elapsed.Seconds()
+	if e.plan.isOpenLoop() {
+		t.operations = e.plan.Rate * t.elapsed.Seconds()
 	} else {
 		t.latency = e.slowestLatency(responses)
 	}
-	if c := e.cfg.Counting; c != nil && c.Setbacks != nil {
+	if c := e.plan.Counting; c != nil && c.Setbacks != nil {
 		t.setbacks = c.Setbacks()
 	}
 	return t
@@ -142,19 +142,19 @@ func (t *tally) timeForWork(operations, bytes float64) time.Duration {
 
 // phase is the warm-up or the window of a load.
 type phase struct {
-	cfg       *Config
+	plan      *Plan
 	planned   time.Duration
 	limits    LengthRange
 	latencies time.Duration // that it must last
 	share     float64       // of a window's counts and budget
 }
 
-func (c *Config) warmupPhase() phase {
-	return phase{cfg: c, planned: c.Warmup, limits: c.WarmupRange, latencies: warmupLatencies, share: warmupShare}
+func (p *Plan) warmupPhase() phase {
+	return phase{plan: p, planned: p.Warmup, limits: p.WarmupRange, latencies: warmupLatencies, share: warmupShare}
 }
 
-func (c *Config) windowPhase() phase {
-	return phase{cfg: c, planned: c.Duration, limits: c.DurationRange, latencies: WindowLatencies, share: 1}
+func (p *Plan) windowPhase() phase {
+	return phase{plan: p, planned: p.Duration, limits: p.DurationRange, latencies: WindowLatencies, share: 1}
 }
 
 func (p phase) isWarmup() bool { return p.share == warmupShare }
@@ -165,12 +165,12 @@ func (p phase) length(t *tally) time.Duration {
 	switch {
 	case p.limits.IsFixed():
 		return p.planned
-	case p.cfg.Counting == nil:
+	case p.plan.Counting == nil:
 		return p.limits.Clamp(extend(p.planned, p.latencies*t.latency))
 	}
 	enough := max(
-		t.timeForWork(p.share*p.cfg.enoughOperations(), p.share*enoughBytes),
-		t.timeFor(t.operations*p.cfg.rarestShare(), p.share*enoughRare),
+		t.timeForWork(p.share*p.plan.enoughOperations(), p.share*enoughBytes),
+		t.timeFor(t.operations*p.plan.rarestShare(), p.share*enoughRare),
 		time.Duration(p.share*enoughLatencies)*t.latency,
 	)
 	length := min(p.planned, enough)
@@ -200,12 +200,12 @@ func (p phase) goals(t *tally) []goal {
 	}
 
 	// Ending on the rare operations that were drawn would end each window on one, and overstate their share.
-	share := p.cfg.rarestShare()
+	share := p.plan.rarestShare()
 	rare := goal{name: "operations", count: share * t.operations, needed: minRare}
 	if share < 1 {
 		rare.name = "operations of the rarest kind"
 	}
-	if !p.cfg.isOpenLoop() {
+	if !p.plan.isOpenLoop() {
 		rare.needed = max(minRare, (1-share)/(rareError*rareError)) // their number is binomial
 	}
 	rare.needed = math.Round(p.share * rare.needed)
@@ -220,7 +220,7 @@ func (p phase) goals(t *tally) []goal {
 
 // shortfall returns the first goal that the phase has missed with its final tally, or nil.
 func (p phase) shortfall(t *tally) *Shortfall {
-	if p.cfg.Counting == nil || p.limits.IsFixed() {
+	if p.plan.Counting == nil || p.limits.IsFixed() {
 		return nil
 	}
 	for _, g := range p.goals(t) {
@@ -252,10 +252,10 @@ type windowCounter struct {
 // newWindowCounter returns the counter for a window that begins now.
 func (e *execution) newWindowCounter(expected time.Duration) *windowCounter {
 	c := &windowCounter{e: e, nextCheck: Never, expectedEnd: e.windowStart() + expected}
-	if e.cfg.countsWindow() {
+	if e.plan.countsWindow() {
 		c.before = e.tally()
 		c.step = checkInterval(expected)
-		c.patience = max(expected, e.cfg.Duration)
+		c.patience = max(expected, e.plan.Duration)
 		c.nextCheck = e.now() + c.step
 		c.responses, _ = e.classTimes.totals()
 		c.respondedAt = e.now()
@@ -272,7 +272,7 @@ func (c *windowCounter) check() {
 	}
 	t := e.tally()
 	t.subtract(&c.before)
-	p := e.cfg.windowPhase()
+	p := e.plan.windowPhase()
 
 	switch length := p.length(&t); {
 	case e.now()-c.respondedAt >= c.patience: // a longer window would only delay the news of a stall
@@ -285,17 +285,17 @@ func (c *windowCounter) check() {
 	}
 	c.nextCheck = Never
 	e.cutWindow()
-	if onEnd := e.cfg.Counting.OnWindowEnd; onEnd != nil {
+	if onEnd := e.plan.Counting.OnWindowEnd; onEnd != nil {
 		onEnd()
 	}
 }
 
 // enoughOperations returns how many operations give a counted window the samples for its percentiles.
-func (c *Config) enoughOperations() float64 {
-	if !c.Counting.EndsAtP99 {
+func (p *Plan) enoughOperations() float64 {
+	if !p.Counting.EndsAtP99 {
 		return enoughOperations
 	}
-	return min(enoughOperations, enoughForP99/c.rarestClassShare())
+	return min(enoughOperations, enoughForP99/p.rarestClassShare())
 }
 
 // rarestClassShare returns the fraction of the operations that belong to the rarest [Class].

@@ -10,9 +10,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// countedConfig has the planned lengths of a single load.
-func countedConfig() Config {
-	c := testConfig()
+// countedPlan has the planned lengths of a single load.
+func countedPlan() Plan {
+	c := testPlan()
 	c.Warmup = 500 * time.Millisecond
 	c.Duration = 10 * time.Second
 	c.WarmupRange.Max = MaxCountedWarmup
@@ -32,13 +32,13 @@ func TestCountedLengths(t *testing.T) {
 		base.setbacks = []Setback{{Count: count, Share: share, InWarmup: 20, InWindow: 40}}
 		return base
 	}
-	large := func(c *Config) { c.Large = LargeValues{Size: 1 << 20, Ratio: 0.004} }
-	forP99 := func(change func(*Config)) func(*Config) {
-		return func(c *Config) { c.Counting.EndsAtP99 = true; change(c) }
+	large := func(c *Plan) { c.Large = LargeValues{Size: 1 << 20, Ratio: 0.004} }
+	forP99 := func(change func(*Plan)) func(*Plan) {
+		return func(c *Plan) { c.Counting.EndsAtP99 = true; change(c) }
 	}
 	for name, tt := range map[string]struct {
 		tally          tally
-		change         func(*Config)
+		change         func(*Plan)
 		warmup, window time.Duration
 	}{
 		"20,000 operations": {tally: fast, warmup: 100 * ms, window: 400 * ms},
@@ -52,36 +52,36 @@ func TestCountedLengths(t *testing.T) {
 		},
 		"1 GiB": {tally: tally{elapsed: s, operations: 256, bytes: 1 << 30}, warmup: 250 * ms, window: s},
 		"fixed window": {
-			tally: fast, change: func(c *Config) { c.DurationRange = LengthRange{} }, warmup: 100 * ms, window: 10 * s,
+			tally: fast, change: func(c *Plan) { c.DurationRange = LengthRange{} }, warmup: 100 * ms, window: 10 * s,
 		},
-		"minimum": {tally: fast, change: func(c *Config) { c.WarmupRange.Min = s }, warmup: s, window: 400 * ms},
+		"minimum": {tally: fast, change: func(c *Plan) { c.WarmupRange.Min = s }, warmup: s, window: 400 * ms},
 
-		"4,000 for a p99": {tally: fast, change: forP99(func(*Config) {}), warmup: 20 * ms, window: 80 * ms},
+		"4,000 for a p99": {tally: fast, change: forP99(func(*Plan) {}), warmup: 20 * ms, window: 80 * ms},
 		"4,000 of each type": {
-			tally: fast, change: forP99(func(c *Config) { c.ReadRatio = 0.75 }), warmup: 80 * ms, window: 320 * ms,
+			tally: fast, change: forP99(func(c *Plan) { c.ReadRatio = 0.75 }), warmup: 80 * ms, window: 320 * ms,
 		},
 		"4,000 of each size class": {
 			tally:  fast,
-			change: forP99(func(c *Config) { c.Large = LargeValues{Size: 1024, Ratio: 0.5} }),
+			change: forP99(func(c *Plan) { c.Large = LargeValues{Size: 1024, Ratio: 0.5} }),
 			warmup: 40 * ms, window: 160 * ms,
 		},
 		"4,000 of a mix, whose sizes have no p99": {
 			tally:  fast,
-			change: forP99(func(c *Config) { c.ValueSizes = SizeMix{{Weight: 3}, {Weight: 1}} }),
+			change: forP99(func(c *Plan) { c.ValueSizes = SizeMix{{Weight: 3}, {Weight: 1}} }),
 			warmup: 20 * ms, window: 80 * ms,
 		},
 		"at most 20,000 for a p99": {
-			tally: fast, change: forP99(func(c *Config) { c.ReadRatio = 0.95 }), warmup: 100 * ms, window: 400 * ms,
+			tally: fast, change: forP99(func(c *Plan) { c.ReadRatio = 0.95 }), warmup: 100 * ms, window: 400 * ms,
 		},
 		"200 large values for a p99": {tally: fast, change: forP99(large), warmup: 250 * ms, window: s},
 
 		"200 large values": {tally: fast, change: large, warmup: 250 * ms, window: s},
 		"100 large values": {tally: slow, change: large, warmup: 62500 * ms, window: 250 * s},
 		"100 scans": {
-			tally: slow, change: func(c *Config) { c.ScanRatio = 0.004 }, warmup: 62500 * ms, window: 250 * s,
+			tally: slow, change: func(c *Plan) { c.ScanRatio = 0.004 }, warmup: 62500 * ms, window: 250 * s,
 		},
 		"12 of a mix in an open loop": {
-			tally: slow, change: func(c *Config) { c.Rate = 100; c.ValueSizes = SizeMix{{Weight: 999}, {Weight: 1}} },
+			tally: slow, change: func(c *Plan) { c.Rate = 100; c.ValueSizes = SizeMix{{Weight: 999}, {Weight: 1}} },
 			warmup: 30 * s, window: 120 * s,
 		},
 
@@ -92,7 +92,7 @@ func TestCountedLengths(t *testing.T) {
 			tally: withLosses(tally{elapsed: s, operations: 256, bytes: 1 << 30}, 1, 1), warmup: 2 * s, window: 8 * s,
 		},
 	} {
-		c := countedConfig()
+		c := countedPlan()
 		if tt.change != nil {
 			tt.change(&c)
 		}
@@ -122,14 +122,14 @@ func setbacksAt(seconds ...float64) func() []Setback {
 // The throughput is perfectly steady, and the warm-up suggests a window of 15 s.
 func TestWindowEndsOnItsOwnCounts(t *testing.T) {
 	for _, rate := range []float64{0, 3} {
-		c := countedConfig()
+		c := countedPlan()
 		c.Rate = rate
 		c.Counting.Setbacks = setbacksAt(5, 15, 30, 60)
 		var ended time.Time
 		c.Counting.OnWindowEnd = func() { ended = time.Now() }
 		r := runInFakeTime(t, c, fixedLatency(100*time.Millisecond))
-		assert.InDelta(t, 5.3, r.Config.Warmup.Seconds(), 0.4, rate)
-		assert.InDelta(t, 61, (r.Config.Warmup + r.Window()).Seconds(), 1, rate)
+		assert.InDelta(t, 5.3, r.Plan.Warmup.Seconds(), 0.4, rate)
+		assert.InDelta(t, 61, (r.Plan.Warmup + r.Window()).Seconds(), 1, rate)
 		assert.WithinDuration(t, r.End, ended, time.Nanosecond, rate)
 		assert.Nil(t, r.Shortfall, rate)
 		assert.Zero(t, r.Unfinished, rate)
@@ -137,7 +137,7 @@ func TestWindowEndsOnItsOwnCounts(t *testing.T) {
 }
 
 func TestShortfallSaysWhatWasMissing(t *testing.T) {
-	c := countedConfig()
+	c := countedPlan()
 	c.Counting.Setbacks = setbacksAt(70, 200)
 	r := runInFakeTime(t, c, fixedLatency(time.Second))
 	assert.Equal(t, MaxCountedWindow, r.Window())
@@ -152,7 +152,7 @@ func TestShortfallSaysWhatWasMissing(t *testing.T) {
 
 // The clients claim the operations of the next minute before the warm-up has set the window.
 func TestOpenLoopSendsNothingAfterItsWindow(t *testing.T) {
-	c := countedConfig()
+	c := countedPlan()
 	c.Clients = 60
 	c.Rate = 1
 	c.DurationRange = LengthRange{}
@@ -162,7 +162,7 @@ func TestOpenLoopSendsNothingAfterItsWindow(t *testing.T) {
 }
 
 func TestStallEndsACountedWindow(t *testing.T) {
-	c := countedConfig()
+	c := countedPlan()
 	c.Counting.Setbacks = setbacksAt(1)
 	r := runInFakeTime(t, c, func(ctx context.Context, since time.Duration, _ *Op) Result {
 		if since > 2*time.Second {
@@ -175,7 +175,7 @@ func TestStallEndsACountedWindow(t *testing.T) {
 }
 
 func TestCountedLoadEndsEarly(t *testing.T) {
-	c := countedConfig()
+	c := countedPlan()
 	c.Clients = 50
 	r := runInFakeTime(t, c, fixedLatency(time.Millisecond))
 	assert.InEpsilon(t, 20_000, r.Operations, 0.05)
@@ -184,7 +184,7 @@ func TestCountedLoadEndsEarly(t *testing.T) {
 }
 
 func TestCountedLoadAwaitsSlowOperations(t *testing.T) {
-	c := countedConfig()
+	c := countedPlan()
 	c.Clients = 2
 	r := runInFakeTime(t, c, fixedLatency(41*time.Second))
 	assert.GreaterOrEqual(t, r.Window(), 410*time.Second)
@@ -197,11 +197,11 @@ func TestInterruptedWindowStatesItsExpectedLength(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		interrupt, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 		defer cancel()
-		c := countedConfig()
-		c.Interrupt = interrupt.Done()
-		r, err := Run(t.Context(), c, newFakeTarget(fixedLatency(100*time.Millisecond)), nil)
+		c := countedPlan()
+		target := newFakeTarget(fixedLatency(100 * time.Millisecond))
+		r, err := Run(t.Context(), c, target, Hooks{Interrupt: interrupt.Done()})
 		require.NoError(t, err)
 		assert.True(t, r.Interrupted)
-		assert.Equal(t, c.Duration, r.Config.Duration)
+		assert.Equal(t, c.Duration, r.Plan.Duration)
 	})
 }

@@ -12,11 +12,11 @@ import (
 // A window that is ended early records the same as one that was planned to be so short, and takes no longer.
 func TestEndWindowEqualsAShorterDuration(t *testing.T) {
 	const length = 2505 * time.Millisecond
-	for name, cfg := range map[string]Config{
-		"closed loop": {Clients: 1},
-		"think time":  {Clients: 8, ThinkTime: 3 * time.Second},
-		"low rate":    {Clients: 64, Rate: 2},
-		"overload":    {Clients: 1, Rate: 100, BacklogTimeout: 100 * time.Millisecond},
+	for name, cfg := range map[string]Plan{
+		"closed loop": {Config: Config{Clients: 1}},
+		"think time":  {Config: Config{Clients: 8, ThinkTime: 3 * time.Second}},
+		"low rate":    {Config: Config{Clients: 64, Rate: 2}},
+		"overload":    {Config: Config{Clients: 1, Rate: 100}, BacklogTimeout: 100 * time.Millisecond},
 	} {
 		cfg.Keys = 10
 		cfg.RecoveryTimeout = time.Minute
@@ -25,10 +25,9 @@ func TestEndWindowEqualsAShorterDuration(t *testing.T) {
 				end := make(chan struct{})
 				defer time.AfterFunc(endAfter, func() { close(end) }).Stop()
 				cfg.Duration = duration
-				cfg.EndWindow = end
 				target := newFakeTarget(fixedLatency(30 * time.Millisecond))
 				var err error
-				r, err = Run(t.Context(), cfg, target, nil)
+				r, err = Run(t.Context(), cfg, target, Hooks{EndWindow: end})
 				require.NoError(t, err)
 				elapsed = time.Since(target.base)
 			})
@@ -37,7 +36,7 @@ func TestEndWindowEqualsAShorterDuration(t *testing.T) {
 		want, wantElapsed := run(length, time.Hour)
 		got, elapsed := run(time.Minute, length-time.Nanosecond)
 		assert.Equal(t, length, got.Window(), name)
-		assert.Equal(t, length, got.Config.Duration, name)
+		assert.Equal(t, length, got.Plan.Duration, name)
 		assert.False(t, got.Interrupted, name)
 		assert.Equal(t, want.Operations, got.Operations, name)
 		assert.Equal(t, want.Unfinished, got.Unfinished, name)

@@ -3,7 +3,11 @@
 //
 // [Run] measures a target in one uninterrupted window. A [Pool] measures it in short time
 // slices, so that several targets can be interleaved on one machine. [WriteKeys] and [ReadBack] do
-// the unmeasured work before and after a measurement.
+// the unmeasured work before and after a measurement. All of them take the workload as a [Config]. A
+// [Plan] adds how it is measured, and a [Bulk] how the unmeasured work is paced.
+//
+// Every latency is measured in client.go, where a client waits until an operation is due, sends it,
+// and accounts for it (accounting.go). An execution (execution.go) runs all clients through one window.
 //
 // # Workload
 //
@@ -59,13 +63,13 @@
 //
 // # Slow operations
 //
-// Within Config.WarmupRange, the warm-up of a closed loop continues until it has lasted 3 times the mean
-// latency of its slowest [Class]. Within Config.DurationRange, the window lasts at least 10 times that
+// Within Plan.WarmupRange, the warm-up of a closed loop continues until it has lasted 3 times the mean
+// latency of its slowest [Class]. Within Plan.DurationRange, the window lasts at least 10 times that
 // latency. Neither interrupts the load.
 //
 // # Counted lengths
 //
-// With Config.Counting, each of the two ends on what it has counted. It ends before its planned length if it
+// With Plan.Counting, each of the two ends on what it has counted. It ends before its planned length if it
 // has plenty of operations, and continues beyond that while it lacks those latencies, operations of the
 // rarest kind, or a [Setback] that matters. A budget of work bounds both, and Measurement.Shortfall says what
 // was missing if it ran out. A steady throughput never ends either: a target can be steady at twice its true
@@ -87,10 +91,10 @@
 // operations of each class are prorated in the same way. Prorating assumes that transfers take turns.
 // Large gets share an interface instead, and their throughput can be up to 1% too high.
 //
-// After the window, both wait up to Config.DrainTimeout for operations in flight, but an open loop
-// that is behind its schedule waits only up to Config.BacklogTimeout, and in the whole
+// After the window, both wait up to Plan.DrainTimeout for operations in flight, but an open loop
+// that is behind its schedule waits only up to Plan.BacklogTimeout, and in the whole
 // window of a closed loop, each response restarts the timeout. The operations that remain
-// are reported as Measurement.Unfinished. If Config.RecoveryTimeout is set, both timeouts start when
+// are reported as Measurement.Unfinished. If Plan.RecoveryTimeout is set, both timeouts start when
 // the target serves again, and the operations that were not sent in the window remain as
 // Measurement.Backlog instead.
 //

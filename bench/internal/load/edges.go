@@ -43,7 +43,7 @@ func (e *edges) prorate(r *Measurement, w *window) {
 	correction := func(p proration) float64 {
 		p.window = w
 		p.crossings = e.crossings
-		if r.Config.isOpenLoop() {
+		if r.Plan.isOpenLoop() {
 			return p.openLoop(w.length() + r.DrainTime)
 		}
 		return p.closedLoop()

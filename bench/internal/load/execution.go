@@ -53,6 +53,10 @@ type execution struct {
 	maxOverrun [numClasses]atomic.Uint64 // see Measurement.MaxOverrun
 	probing    atomic.Bool               // one of the clients is running probe
 	recovery   *recovery
+
+	// hooks is zero in a slice. The order of the fields above decides which of them share a cache line
+	// with a counter that all clients write, so run BenchmarkGenerator after inserting one there.
+	hooks Hooks
 }
 
 // newExecution returns an execution whose window is planned to start after the warm-up, but not yet set.
@@ -102,13 +106,13 @@ func (e *execution) drive(ctx context.Context, monitor func() error) error {
 	})
 	thinkCtx, stopThinking := context.WithCancel(opCtx)
 	defer stopThinking()
-	if e.cfg.thinks() {
+	if e.plan.thinks() {
 		watchdog.Go(func() {
 			e.waitForWindowEnd(thinkCtx)
 			stopThinking()
 		})
 	}
-	e.growth.init(&e.cfg, func(client int) {
+	e.growth.init(&e.plan.Config, func(client int) {
 		clients.Go(func() {
 			sender, err := e.target.Open(e.ctx, client)
 			if err != nil {
@@ -116,7 +120,7 @@ func (e *execution) drive(ctx context.Context, monitor func() error) error {
 				stop()
 				return
 			}
-			e.runClient(opCtx, thinkCtx, client, sender, newWorkload(&e.cfg, client, e.workloads[0].sharedState))
+			e.runClient(opCtx, thinkCtx, client, sender, newWorkload(&e.plan.Config, client, e.workloads[0].sharedState))
 		})
 	})
 	for client, sender := range e.senders {
@@ -137,13 +141,13 @@ func (e *execution) drive(ctx context.Context, monitor func() error) error {
 // recordTotals adds to the measurement what is known only once all clients have stopped. Unless the
 // window is complete, its end may be too far off to count the operations that were due.
 func (e *execution) recordTotals(isComplete bool) {
-	e.measurement.Config.Clients = int(e.growth.clients.Load())
+	e.measurement.Plan.Clients = int(e.growth.clients.Load())
 	for class := range numClasses {
 		e.measurement.MaxOverrun[class] = time.Duration(e.maxOverrun[class].Load())
 	}
 	if e.pacer != nil {
 		if isComplete {
-			e.due = e.cfg.countDue(e.windowStart(), e.windowEnd())
+			e.due = e.plan.countDue(e.windowStart(), e.windowEnd())
 		}
 		e.measurement.DrainTime += max(0, time.Duration(e.lastCompletion.Load())-e.windowEnd())
 	} else {
@@ -159,22 +163,22 @@ func (e *execution) waitForDrainTimeout(ctx context.Context) bool {
 	}
 	drainStart := e.windowEnd()
 	if e.awaitsRecovery() {
-		if e.sleepUntil(ctx, e.windowEnd()+e.cfg.RecoveryTimeout, e.recovery.done) {
+		if e.sleepUntil(ctx, e.windowEnd()+e.plan.RecoveryTimeout, e.recovery.done) {
 			return true
 		}
 		drainStart = e.now()
 		e.recovered.Store(ctx.Err() == nil)
 	}
-	if e.pacer != nil && !e.cfg.DropsBacklog {
-		backlogDeadline := drainStart + min(e.backlogTimeout(), e.cfg.DrainTimeout)
+	if e.pacer != nil && !e.plan.DropsBacklog {
+		backlogDeadline := drainStart + min(e.backlogTimeout(), e.plan.DrainTimeout)
 		if e.sleepUntil(ctx, backlogDeadline, nil) && e.pacer.isBehind(e.windowEnd()) {
 			return true
 		}
 	}
 	// A closed loop may have queued more than a thin link carries within the timeout. That is no
 	// stall as long as the responses keep coming.
-	timeout := e.cfg.DrainTimeout
-	if e.cfg.Counting != nil && e.pacer == nil { // a single operation may take longer
+	timeout := e.plan.DrainTimeout
+	if e.plan.Counting != nil && e.pacer == nil { // a single operation may take longer
 		timeout = max(timeout, min(e.window.Load().length(), MaxLatency))
 	}
 	for e.sleepUntil(ctx, drainStart+timeout, nil) {
@@ -187,12 +191,12 @@ func (e *execution) waitForDrainTimeout(ctx context.Context) bool {
 	return false
 }
 
-// backlogTimeout returns the Config.BacklogTimeout that applies to the window.
+// backlogTimeout returns the Plan.BacklogTimeout that applies to the window.
 func (e *execution) backlogTimeout() time.Duration {
-	if c := e.cfg.Counting; c != nil && c.BacklogTimeout != nil {
+	if c := e.plan.Counting; c != nil && c.BacklogTimeout != nil {
 		return c.BacklogTimeout(e.window.Load().length())
 	}
-	return e.cfg.BacklogTimeout
+	return e.plan.BacklogTimeout
 }
 
 // sleepUntil reports whether the deadline was reached before ctx was done or interrupt was closed.

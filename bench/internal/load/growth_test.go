@@ -14,19 +14,16 @@ import (
 func runGrowing(t *testing.T, maxClients int, h handler) *Measurement {
 	t.Helper()
 	target := newFakeTarget(h)
-	r, err := Run(t.Context(), Config{
-		Clients:            4,
-		MaxClients:         maxClients,
-		Rate:               1000,
-		Keys:               100,
+	r, err := Run(t.Context(), Plan{
+		Config:             Config{Clients: 4, MaxClients: maxClients, Rate: 1000, Keys: 100},
 		Warmup:             time.Second,
 		Duration:           2 * time.Second,
 		BacklogTimeout:     100 * time.Millisecond,
 		DropsBacklog:       true,
 		DropsWarmupBacklog: true,
-	}, target, nil)
+	}, target, Hooks{})
 	require.NoError(t, err)
-	assert.Len(t, target.senderContexts, r.Config.Clients)
+	assert.Len(t, target.senderContexts, r.Plan.Clients)
 	assert.Zero(t, r.Unfinished)
 	return r
 }
@@ -37,7 +34,7 @@ func TestOpenLoopAddsTheClientsThatItNeeds(t *testing.T) {
 			r := runGrowing(t, 4096, fixedLatency(latency))
 			assert.False(t, r.IsOverloaded())
 			assert.True(t, isNear(r.ResponseAll().Max(), latency), "no operation waits for a client")
-			assert.InDelta(t, 1000*latency.Seconds(), r.Config.Clients, 2)
+			assert.InDelta(t, 1000*latency.Seconds(), r.Plan.Clients, 2)
 		})
 	}
 }
@@ -46,7 +43,7 @@ func TestOpenLoopStopsAtMaxClients(t *testing.T) {
 	for maxClients, want := range map[int]int{0: 4, 35: 35} {
 		synctest.Test(t, func(t *testing.T) {
 			r := runGrowing(t, maxClients, fixedLatency(70*time.Millisecond))
-			assert.Equal(t, want, r.Config.Clients)
+			assert.Equal(t, want, r.Plan.Clients)
 			assert.True(t, r.IsOverloaded())
 		})
 	}
@@ -62,6 +59,6 @@ func TestOpenLoopAddsFewClientsForASaturatedTarget(t *testing.T) {
 		})
 		assert.True(t, r.IsOverloaded())
 		assert.InEpsilon(t, 100, r.OpsPerSecond(), 0.02)
-		assert.InEpsilon(t, 100*maxQueueDelay.Seconds(), r.Config.Clients, 0.1)
+		assert.InEpsilon(t, 100*maxQueueDelay.Seconds(), r.Plan.Clients, 0.1)
 	})
 }

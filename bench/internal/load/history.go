@@ -89,8 +89,8 @@ type sampledKey struct {
 	truncatedAt atomic.Int64 // see History.TruncatedAt
 }
 
-func newSampler(c *Config) *sampler {
-	if c.SampledKeys == 0 {
+func newSampler(c *Config, sampledKeys int) *sampler {
+	if sampledKeys == 0 {
 		return nil
 	}
 	keys := c.Keys
@@ -98,8 +98,8 @@ func newSampler(c *Config) *sampler {
 		keys = 2 * c.Keys
 	}
 	s := &sampler{
-		stride: max(1, keys/c.SampledKeys),
-		keys:   make([]sampledKey, min(c.SampledKeys, keys)),
+		stride: max(1, keys/sampledKeys),
+		keys:   make([]sampledKey, min(sampledKeys, keys)),
 	}
 	if period := c.Large.period(); period > 0 && s.stride%period == 0 {
 		s.stride-- // otherwise all sampled keys would be large

@@ -31,14 +31,14 @@ func TestHistories(t *testing.T) {
 			}
 			return r
 		})
-		c := testConfig()
+		c := testPlan()
 		c.Clients = 2
 		c.Keys = 20
 		c.ReadRatio = 0.5
 		c.SampledKeys = 4
 		c.Warmup = 500 * time.Millisecond
 		c.Duration = 2 * time.Second
-		r, err := Run(t.Context(), c, f, nil)
+		r, err := Run(t.Context(), c, f, Hooks{})
 		require.NoError(t, err)
 		if len(r.Histories) != 4 {
 			t.Fatalf("%d histories", len(r.Histories))
@@ -81,7 +81,7 @@ func parseKeyIndex(key []byte) int {
 
 // A full history records the time from which it is incomplete.
 func TestHistoryIsTruncated(t *testing.T) {
-	s := newSampler(&Config{SampledKeys: 1, Keys: 1})
+	s := newSampler(&Config{Keys: 1}, 1)
 	for i := range MaxAccesses + 3 {
 		// The first operation that is dropped is not the dropped one with the earliest call time.
 		call := time.Duration(i)
@@ -98,7 +98,7 @@ func TestHistoryIsTruncated(t *testing.T) {
 	if len(h) != 1 || len(h[0].Accesses) != MaxAccesses || h[0].TruncatedAt != MaxAccesses+1 {
 		t.Errorf("%d histories, %d operations, truncated at %d", len(h), len(h[0].Accesses), h[0].TruncatedAt)
 	}
-	if s := newSampler(&Config{SampledKeys: 64, Keys: 10}); len(s.keys) != 10 || s.stride != 1 {
+	if s := newSampler(&Config{Keys: 10}, 64); len(s.keys) != 10 || s.stride != 1 {
 		t.Errorf("%d of 10 keys are sampled", len(s.keys))
 	}
 }

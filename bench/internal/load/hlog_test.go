@@ -21,12 +21,12 @@ func TestHlogRoundTrip(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(123 * time.Millisecond) // start at a fractional second
 		f := newFakeTarget(fixedLatency(2 * time.Millisecond))
-		c := testConfig()
+		c := testPlan()
 		c.Rate = 200
 		c.ReadRatio = 0.5
 		c.Warmup = 250 * time.Millisecond
 		c.Duration = 2500 * time.Millisecond
-		r, err := Run(t.Context(), c, f, nil)
+		r, err := Run(t.Context(), c, f, Hooks{})
 		require.NoError(t, err)
 		var b bytes.Buffer
 		require.NoError(t, r.WriteHlog(&b, ""))
@@ -76,8 +76,11 @@ func TestHlogKeepsEmptyIntervals(t *testing.T) {
 			}
 			return sleep(ctx, time.Millisecond)
 		})
-		cfg := Config{Clients: 1, Keys: 1, Rate: 10, Duration: 4 * time.Second}
-		local, err := Run(t.Context(), cfg, target, nil)
+		cfg := Plan{
+			Config:   Config{Clients: 1, Keys: 1, Rate: 10},
+			Duration: 4 * time.Second,
+		}
+		local, err := Run(t.Context(), cfg, target, Hooks{})
 		require.NoError(t, err)
 		data, err := json.Marshal(local)
 		require.NoError(t, err)

@@ -105,8 +105,8 @@ func (s *growingStore) endOfInserts(t *testing.T, initial int) int {
 	return firstGap
 }
 
-func allOperationsConfig(distribution string) Config {
-	c := testConfig()
+func allOperationsPlan(distribution string) Plan {
+	c := testPlan()
 	c.Clients = 8
 	c.KeyDistribution = distribution
 	c.ReadRatio = 0.3
@@ -124,10 +124,10 @@ func TestAllOperationTypes(t *testing.T) {
 		rate         float64
 	}{{distribution: Latest}, {distribution: Zipfian, rate: 3000}, {distribution: Uniform}} {
 		synctest.Test(t, func(t *testing.T) {
-			c := allOperationsConfig(tt.distribution)
+			c := allOperationsPlan(tt.distribution)
 			c.Rate = tt.rate
 			store := newGrowingStore(c.Keys)
-			local, err := Run(t.Context(), c, store, nil)
+			local, err := Run(t.Context(), c, store, Hooks{})
 			require.NoError(t, err)
 			assert.Zero(t, store.missing, "%+v", tt)
 			assert.Zero(t, store.repeated, "%+v", tt)
@@ -164,7 +164,7 @@ func TestAllOperationTypes(t *testing.T) {
 func TestSlicesLeaveNoGapsBetweenInserts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx := t.Context()
-		c := allOperationsConfig(Latest)
+		c := allOperationsPlan(Latest)
 		store := newGrowingStore(c.Keys)
 		s, err := NewPool(ctx, c, store)
 		require.NoError(t, err)

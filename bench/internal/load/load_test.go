@@ -12,11 +12,11 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // testConfig returns a valid closed-loop configuration for tests to modify.
 func testConfig() Config {
-	return Config{
-		Clients: 4, Keys: 1000, KeyPrefix: "k/", KeyDistribution: Uniform,
-		ValueSize: 32, Seed: 1, Duration: time.Second,
-	}
+	return Config{Clients: 4, Keys: 1000, KeyPrefix: "k/", KeyDistribution: Uniform, ValueSize: 32, Seed: 1}
 }
+
+// testPlan returns a plan that measures testConfig for a second.
+func testPlan() Plan { return Plan{Config: testConfig(), Duration: time.Second} }
 
 func TestAppendKey(t *testing.T) {
 	c := Config{KeyPrefix: "a/"}

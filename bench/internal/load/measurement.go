@@ -10,12 +10,12 @@ import (
 // Measurement is what a load has observed. "Accounting" in the package comment explains which
 // operations it counts.
 type Measurement struct {
-	// Config is the configuration of the load, with defaults applied and with its lengths and its
-	// clients as Run has extended them.
-	Config Config
+	// Plan is that of the load, with defaults applied and with its lengths and its clients as Run has
+	// extended them.
+	Plan Plan
 	// Start and End delimit the measurement window.
 	Start, End time.Time
-	// Interrupted reports that Config.Interrupt has ended the window early.
+	// Interrupted reports that Hooks.Interrupt has ended the window early.
 	Interrupted bool
 	// Shortfall is what a counted window lacked, or else its warm-up. It is nil if neither lacked anything.
 	Shortfall *Shortfall
@@ -61,7 +61,7 @@ type Measurement struct {
 	Unfinished uint64
 	// Backlog is the number of operations of an open loop that were waiting for a free client at the end
 	// of the window, and that the drain was too short for, although the target was serving. They have not
-	// failed. It is 0 without Config.RecoveryTimeout or Config.DropsBacklog.
+	// failed. It is 0 without Plan.RecoveryTimeout or Plan.DropsBacklog.
 	Backlog uint64
 	// FailedByClass breaks the sum of Errors and Unfinished down by Class.
 	FailedByClass [numClasses]uint64
@@ -81,7 +81,7 @@ type Measurement struct {
 
 	// Completions holds all operations that ended after Start, sorted by their end. That includes
 	// those that failed, were abandoned or are not counted. It is empty if they exceed
-	// Config.MaxCompletions.
+	// Plan.MaxCompletions.
 	Completions []Completion
 	// Histories holds the operations on the sampled keys, including those of the warm-up and the
 	// drain.
@@ -146,7 +146,7 @@ func (r *Measurement) Response(classes ...Class) *Histogram {
 // Service returns a new histogram with the service times of the given classes. In a closed loop,
 // they are the response times.
 func (r *Measurement) Service(classes ...Class) *Histogram {
-	if !r.Config.isOpenLoop() {
+	if !r.Plan.isOpenLoop() {
 		return r.Response(classes...)
 	}
 	return merge(&r.counts.service, classes)
@@ -185,12 +185,12 @@ func (r *Measurement) perSecond(work float64) float64 {
 	return work / max(r.Window()+r.DrainTime, time.Nanosecond).Seconds()
 }
 
-// IsOverloaded reports whether an open loop was more than Config.BacklogTimeout behind its schedule
+// IsOverloaded reports whether an open loop was more than Plan.BacklogTimeout behind its schedule
 // at the end of the window. The queue may be in front of the clients or, if there are enough of
 // them, in the target.
 func (r *Measurement) IsOverloaded() bool {
 	unqueued := time.Duration(r.ResponseAll().ValueAtPercentile(1))
-	return r.Config.isOpenLoop() && (r.Backlog > 0 || r.DrainTime-unqueued > r.Config.BacklogTimeout)
+	return r.Plan.isOpenLoop() && (r.Backlog > 0 || r.DrainTime-unqueued > r.Plan.BacklogTimeout)
 }
 
 // merge returns a new histogram with the sum of the given classes.
@@ -217,8 +217,8 @@ func (r *Measurement) addInterval(iv *Interval, c *counts) {
 	r.Intervals = append(r.Intervals, *iv)
 
 	var tags []string
-	shares := r.Config.classShares()
-	for class, tag := range r.Config.classTags() {
+	shares := r.Plan.classShares()
+	for class, tag := range r.Plan.classTags() {
 		if tag != "" && (shares[class] > 0 || c.response[class].TotalCount() > 0) {
 			tags = append(tags, tag, tag+serviceTagSuffix)
 		}
@@ -235,7 +235,7 @@ func (r *Measurement) finish(rec *recorder) {
 	r.WarmupOperations = c.warmupOperations
 	r.ScannedKeys = c.scannedKeys
 	r.EmptyScans = c.emptyScans
-	r.ValueBytes = c.valueBytes + uint64(r.Config.scannedBytes(c.scannedKeys))
+	r.ValueBytes = c.valueBytes + uint64(r.Plan.scannedBytes(c.scannedKeys))
 	for _, class := range []Class{SmallGet, LargeGet, ReadModifyWrite} {
 		if h := c.response[class]; h != nil {
 			r.Gets += uint64(h.TotalCount())

@@ -16,7 +16,7 @@ import (
 func TestMeasurementJSONRoundTrip(t *testing.T) {
 	for _, rate := range []float64{0, 500} {
 		synctest.Test(t, func(t *testing.T) {
-			c := testConfig()
+			c := testPlan()
 			c.Rate = rate
 			c.ReadRatio = 0.5
 			c.SampledKeys = 10
@@ -24,7 +24,7 @@ func TestMeasurementJSONRoundTrip(t *testing.T) {
 			c.Warmup = 50 * time.Millisecond
 			c.Duration = 200 * time.Millisecond
 			c.Interval = 100 * time.Millisecond
-			want, err := Run(t.Context(), c, newFakeTarget(fixedLatency(3*time.Millisecond)), nil)
+			want, err := Run(t.Context(), c, newFakeTarget(fixedLatency(3*time.Millisecond)), Hooks{})
 			require.NoError(t, err)
 			data, err := json.Marshal(want)
 			require.NoError(t, err)

@@ -13,7 +13,7 @@ import (
 
 func TestRecordDoesNotAllocate(t *testing.T) {
 	for _, rate := range []float64{0, 1000} {
-		c := testConfig()
+		c := testPlan()
 		c.Rate = rate
 		shard := newRecorder(&c, 2).shard(0)
 		latency := time.Microsecond
@@ -53,7 +53,7 @@ func TestMemoryIsBounded(t *testing.T) {
 	for _, rate := range []float64{0, 1000} {
 		heap := func(operations, intervals int) (inUse uint64, done uint64) {
 			synctest.Test(t, func(t *testing.T) {
-				c := testConfig()
+				c := testPlan()
 				c.Clients = clients
 				c.Rate = rate
 				c.ReadRatio = 0.5
@@ -68,12 +68,12 @@ func TestMemoryIsBounded(t *testing.T) {
 				collectGarbage()
 				runtime.ReadMemStats(&before)
 				n := 0
-				r, err := Run(t.Context(), c, sleepingTarget(100*time.Millisecond), func(Interval) {
+				r, err := Run(t.Context(), c, sleepingTarget(100*time.Millisecond), Hooks{OnInterval: func(Interval) {
 					if n++; n == intervals-1 { // at the last interval, the clients have already stopped
 						collectGarbage()
 						runtime.ReadMemStats(&now)
 					}
-				})
+				}})
 				require.NoError(t, err)
 				inUse = now.HeapAlloc - min(before.HeapAlloc, now.HeapAlloc)
 				done = r.Operations
@@ -101,12 +101,12 @@ func TestMemoryIsBounded(t *testing.T) {
 // BenchmarkInterval measures the aggregation after each slice, which competes with the servers for
 // CPU time.
 func BenchmarkInterval(b *testing.B) {
-	cfg := Config{Clients: 4, Keys: 10}.withDefaults()
+	plan := Plan{Config: Config{Clients: 4, Keys: 10}}.withDefaults()
 	s := &Pool{
-		cfg:         cfg,
-		recorder:    newRecorder(&cfg, 2),
-		interval:    newCounts(&cfg),
-		measurement: &Measurement{Config: cfg, counts: newCounts(&cfg)},
+		plan:        plan,
+		recorder:    newRecorder(&plan, 2),
+		interval:    newCounts(&plan.Config),
+		measurement: &Measurement{Plan: plan, counts: newCounts(&plan.Config)},
 	}
 	for b.Loop() {
 		for i := range 1000 {

@@ -67,7 +67,7 @@ func TestRequestsOfAnOpenLoopDependOnlyOnTheSeed(t *testing.T) {
 	for _, distribution := range []string{Uniform, Sequential, Zipfian} {
 		requests := func(seed uint64, putLatency time.Duration) (sent []string) {
 			synctest.Test(t, func(t *testing.T) {
-				c := configWithLargeValues(0.1)
+				c := Plan{Config: configWithLargeValues(0.1), Duration: time.Second}
 				c.Seed = seed
 				c.Clients = 16
 				c.Rate = 100
@@ -83,7 +83,7 @@ func TestRequestsOfAnOpenLoopDependOnlyOnTheSeed(t *testing.T) {
 					}
 					return sleep(ctx, putLatency)
 				})
-				_, err := Run(t.Context(), c, target, nil)
+				_, err := Run(t.Context(), c, target, Hooks{})
 				require.NoError(t, err)
 			})
 			return sent

@@ -15,7 +15,7 @@ import (
 //
 // A Pool is not safe for concurrent use.
 type Pool struct {
-	cfg         Config
+	plan        Plan
 	ctx         context.Context
 	cancel      context.CancelCauseFunc
 	target      Target
@@ -27,8 +27,10 @@ type Pool struct {
 	interval    *counts                   // scratch space, reset after each interval
 	due         uint64                    // number of operations that are due in an open loop's window
 	abandoned   [numClasses]atomic.Uint64 // operations that were sent but received no response
-	recovered   atomic.Bool               // the target was serving after the window; see Config.RecoveryTimeout
+	recovered   atomic.Bool               // the target was serving after the window; see Plan.RecoveryTimeout
 
+	// Requests, if not nil, receives single operations. It must not change during a slice.
+	Requests *RequestLog
 	// OnSliceEnd, if not nil, is called after the last response of each slice, before the pool
 	// spends CPU time on aggregating the results.
 	OnSliceEnd func()
@@ -38,24 +40,24 @@ type Pool struct {
 }
 
 // NewPool connects all clients, or fails if any of them cannot connect. They stay connected
-// until ctx is done or Close is called. RunSlice ignores cfg.Warmup, cfg.Duration and cfg.Interval.
-func NewPool(ctx context.Context, cfg Config, target Target) (*Pool, error) {
-	cfg = cfg.withDefaults()
+// until ctx is done or Close is called. RunSlice ignores plan.Warmup, plan.Duration and plan.Interval.
+func NewPool(ctx context.Context, plan Plan, target Target) (*Pool, error) {
+	plan = plan.withDefaults()
 	p := &Pool{
-		cfg:         cfg,
+		plan:        plan,
 		target:      target,
-		workloads:   newWorkloads(&cfg),
-		recorder:    newRecorder(&cfg, runtime.GOMAXPROCS(0)),
-		measurement: &Measurement{Config: cfg, counts: newCounts(&cfg)},
-		interval:    newCounts(&cfg),
+		workloads:   newWorkloads(&plan.Config),
+		recorder:    newRecorder(&plan, runtime.GOMAXPROCS(0)),
+		measurement: &Measurement{Plan: plan, counts: newCounts(&plan.Config)},
+		interval:    newCounts(&plan.Config),
 	}
-	if cfg.isOpenLoop() {
-		p.pacer = newPacer(&cfg)
+	if plan.isOpenLoop() {
+		p.pacer = newPacer(&plan.Config)
 	}
 
 	p.ctx, p.cancel = context.WithCancelCause(ctx)
 	var err error
-	if p.senders, err = connect(p.ctx, target, cfg.Clients); err != nil {
+	if p.senders, err = connect(p.ctx, target, plan.Clients); err != nil {
 		p.cancel(nil)
 		return nil, err
 	}
@@ -73,7 +75,7 @@ func (p *Pool) Close() { p.cancel(nil) }
 // recorded operations. With the nominal length, the throughput of slow operations would depend on
 // how many of them happen to fit into a slice.
 //
-// Operations without a response after Config.DrainTimeout are abandoned and counted as Unfinished.
+// Operations without a response after Plan.DrainTimeout are abandoned and counted as Unfinished.
 // RunSlice fails if ctx is done, or if an operation returns a permanent error, which also closes
 // the pool.
 func (p *Pool) RunSlice(ctx context.Context, skip, length time.Duration) (Interval, error) {
@@ -162,7 +164,7 @@ func (p *Pool) Measurement() *Measurement {
 	if p.pacer != nil {
 		finished := r.counts.operations + r.counts.totalErrors()
 		r.Unfinished = p.due - min(p.due, finished)
-		if p.recovered.Load() || p.cfg.DropsBacklog {
+		if p.recovered.Load() || p.plan.DropsBacklog {
 			r.Backlog = r.Unfinished
 			for class := range numClasses {
 				r.Backlog -= min(r.Backlog, p.abandoned[class].Load())
@@ -189,7 +191,7 @@ func (p *Pool) failedByClass() [numClasses]uint64 {
 	// Rounding the cumulative shares makes the parts add up to unsent.
 	var cumulativeShare float64
 	var assigned uint64
-	for class, share := range p.cfg.classShares() {
+	for class, share := range p.plan.classShares() {
 		cumulativeShare += share
 		cumulative := min(unsent, uint64(math.Round(cumulativeShare*float64(unsent))))
 		failed[class] += cumulative - assigned

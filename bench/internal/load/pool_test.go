@@ -42,7 +42,7 @@ func TestPoolRecordsSlowOperations(t *testing.T) {
 			}
 			return sleep(ctx, 7*time.Millisecond)
 		})
-		s, err := NewPool(t.Context(), testConfig(), f)
+		s, err := NewPool(t.Context(), testPlan(), f)
 		require.NoError(t, err)
 		rec := runFiveSlices(t, s, 20*time.Millisecond, 100*time.Millisecond, func() { start = time.Now() })
 		checkMeasurement(t, rec, f)
@@ -60,7 +60,7 @@ func TestPoolRecordsSlowOperations(t *testing.T) {
 // appear to overlap, and a correct store would fail the linearizability check.
 func TestPoolHistoryUsesOneClock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		cfg := testConfig()
+		cfg := testPlan()
 		cfg.Clients = 1
 		cfg.Keys = 1
 		cfg.SampledKeys = 1
@@ -78,7 +78,7 @@ func TestPoolHistoryUsesOneClock(t *testing.T) {
 func TestPoolThroughputIsIndependentOfSliceLength(t *testing.T) {
 	for _, length := range []time.Duration{10, 71, 100, 139, 400} {
 		synctest.Test(t, func(t *testing.T) {
-			cfg := testConfig()
+			cfg := testPlan()
 			cfg.Clients = 2
 			s, err := NewPool(t.Context(), cfg, newFakeTarget(fixedLatency(70*time.Millisecond)))
 			require.NoError(t, err)
@@ -93,7 +93,7 @@ func TestPoolThroughputIsIndependentOfSliceLength(t *testing.T) {
 // Operations without a response are counted as unfinished when the drain times out.
 func TestPoolDrainTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		cfg := testConfig()
+		cfg := testPlan()
 		cfg.DrainTimeout = time.Second
 		s, err := NewPool(t.Context(), cfg, newFakeTarget(fixedLatency(time.Hour)))
 		require.NoError(t, err)
@@ -115,7 +115,7 @@ func TestPoolDrainTimeout(t *testing.T) {
 // Counted slices have the same throughput as recorded ones, but leave no trace in the window.
 func TestPoolCountSlice(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		cfg := testConfig()
+		cfg := testPlan()
 		cfg.Clients = 2
 		ctx := t.Context()
 		s, err := NewPool(ctx, cfg, newFakeTarget(fixedLatency(10*time.Millisecond)))
@@ -140,7 +140,7 @@ func TestPoolCountSlice(t *testing.T) {
 // error rate of the target.
 func TestCountSliceKeepsErrorRate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		cfg := testConfig()
+		cfg := testPlan()
 		cfg.Clients = 1
 		sent := 0
 		failEveryOther := func(ctx context.Context, _ time.Duration, _ *Op) Result {

@@ -24,17 +24,15 @@ type ramp struct {
 	advanced chan struct{} // closed when the next round begins
 }
 
-// newRamp returns a ramp for cfg.BulkQueueDelay, or nil if that is 0. It writes an empty value to
+// newRamp returns a ramp for bulk.QueueDelay, or nil if that is 0. It writes an empty value to
 // the first key, to tell the latency of a put from the time that its bytes take.
-func newRamp(ctx context.Context, cfg *Config, target Target) (*ramp, error) {
-	if cfg.BulkQueueDelay == 0 {
+func newRamp(ctx context.Context, cfg *Config, bulk Bulk, target Target) (*ramp, error) {
+	if bulk.QueueDelay == 0 {
 		return nil, nil //nolint:nilnil // a nil ramp is valid
 	}
-	probe := *cfg
-	probe.Clients = 1
-	probe.Completed = nil
+	bulk.Completed = nil // the key is written again
 	var latency time.Duration
-	err := forEachKey(ctx, probe, target, 1, 1, 0, func(ctx context.Context, _, key int, send Sender) error {
+	err := forEachKey(ctx, 1, bulk, target, 1, 1, 0, func(ctx context.Context, _, key int, send Sender) error {
 		start := time.Now()
 		err := send(ctx, &Op{Kind: Put, Key: cfg.AppendKey(nil, key)}).Err
 		latency = time.Since(start)
@@ -44,7 +42,7 @@ func newRamp(ctx context.Context, cfg *Config, target Target) (*ramp, error) {
 		return nil, err
 	}
 	// Even without a queue, a put may wait for the fsync or the RPC in progress, and then for its own.
-	r := &ramp{cfg: cfg, keySize: len(cfg.AppendKey(nil, 0)), roundTime: 2*latency + cfg.BulkQueueDelay}
+	r := &ramp{cfg: cfg, keySize: len(cfg.AppendKey(nil, 0)), roundTime: 2*latency + bulk.QueueDelay}
 	r.beginRound(1)
 	return r, nil
 }

@@ -48,8 +48,7 @@ func TestWriteKeysFillsALinkWithoutFloodingIt(t *testing.T) {
 				return sleep(ctx, backlog+tt.roundTrip)
 			})
 			tt.cfg.Clients = 64
-			tt.cfg.BulkQueueDelay = queueDelay
-			require.NoError(t, WriteKeys(t.Context(), tt.cfg, target, Put), name)
+			require.NoError(t, WriteKeys(t.Context(), tt.cfg, Bulk{QueueDelay: queueDelay}, target, Put), name)
 			assert.Len(t, target.acked, tt.cfg.Keys, name)
 			assert.LessOrEqual(t, maxBacklog, tt.maxBacklog, name)
 			assert.LessOrEqual(t, time.Since(target.base), tt.maxTime, name)

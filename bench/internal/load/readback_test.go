@@ -29,7 +29,7 @@ func TestReadBackOfMissingKeys(t *testing.T) {
 	for i := range keys {
 		keys[i] = i
 	}
-	readings, err := ReadBack(t.Context(), cfg, sparseTarget{}, keys, len(keys), time.Minute, time.Now())
+	readings, err := ReadBack(t.Context(), cfg, Bulk{}, sparseTarget{}, keys, len(keys), time.Minute, time.Now())
 	require.NoError(t, err, "%d keys read", len(readings))
 	require.Len(t, readings, len(keys))
 	for _, r := range readings {
@@ -52,7 +52,7 @@ func TestReadBackContinuesAfterError(t *testing.T) {
 			}
 			return sleep(ctx, 300*time.Millisecond) // in total, longer than the failing key is retried
 		})
-		readings, err := ReadBack(t.Context(), cfg, target, keys, len(keys), time.Minute, time.Now())
+		readings, err := ReadBack(t.Context(), cfg, Bulk{}, target, keys, len(keys), time.Minute, time.Now())
 		require.ErrorIs(t, err, broken)
 		require.Len(t, readings, len(keys)-1)
 	})

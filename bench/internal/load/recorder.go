@@ -127,17 +127,17 @@ type recorder struct {
 	ackedInserted []uint64 // continues acked for the inserted keys
 }
 
-func newRecorder(c *Config, shards int) *recorder {
+func newRecorder(p *Plan, shards int) *recorder {
 	r := &recorder{
 		shards:  make([]shard, shards),
-		acked:   make([]atomic.Uint64, c.Keys),
-		sampler: newSampler(c),
+		acked:   make([]atomic.Uint64, p.Keys),
+		sampler: newSampler(&p.Config, p.SampledKeys),
 	}
 	for i := range r.shards {
 		s := &r.shards[i]
-		s.active = newCounts(c)
-		s.spare = newCounts(c)
-		s.completions = make([]Completion, 0, c.MaxCompletions/shards)
+		s.active = newCounts(&p.Config)
+		s.spare = newCounts(&p.Config)
+		s.completions = make([]Completion, 0, p.MaxCompletions/shards)
 	}
 	return r
 }

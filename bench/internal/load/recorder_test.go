@@ -17,7 +17,7 @@ import (
 func TestShardsMergeWithoutLoss(t *testing.T) {
 	const keys = 3
 	rapid.Check(t, func(t *rapid.T) {
-		r := newRecorder(&Config{Keys: keys, Rate: 1}, rapid.IntRange(1, 2).Draw(t, "shards"))
+		r := newRecorder(&Plan{Config: Config{Keys: keys, Rate: 1}}, rapid.IntRange(1, 2).Draw(t, "shards"))
 		naive := newCounts(&Config{Rate: 1})
 		total := newCounts(&Config{Rate: 1})
 		interval := newCounts(&Config{Rate: 1})
@@ -98,7 +98,7 @@ func TestHistogramClampsValues(t *testing.T) {
 }
 
 func TestRecorderConcurrently(t *testing.T) {
-	r := newRecorder(&Config{Keys: 1}, 2)
+	r := newRecorder(&Plan{Config: Config{Keys: 1}}, 2)
 	total := newCounts(&Config{})
 	const clients, operations = 8, 2000
 	var wg sync.WaitGroup

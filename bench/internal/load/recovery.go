@@ -66,7 +66,7 @@ func (r *recovery) pending() uint32 { return r.seen.Load() &^ r.resumed.Load() }
 
 // awaitsRecovery reports whether the execution waits for a target that is down when the window
 // ends.
-func (e *execution) awaitsRecovery() bool { return e.cfg.RecoveryTimeout > 0 && !e.isSlice }
+func (e *execution) awaitsRecovery() bool { return e.plan.RecoveryTimeout > 0 && !e.isSlice }
 
 // noteCompletion records what is needed to find outages, for any operation whether it is counted or not.
 func (c *client) noteCompletion(o *operation) {
@@ -74,7 +74,7 @@ func (c *client) noteCompletion(o *operation) {
 	if e.awaitsRecovery() {
 		e.recovery.add(o.op.class(), o.result.Err == nil && o.end >= e.windowEnd())
 	}
-	if e.cfg.MaxCompletions > 0 && o.end >= e.windowStart() {
+	if e.plan.MaxCompletions > 0 && o.end >= e.windowStart() {
 		c.shard.recordCompletion(Completion{
 			End:       o.end - e.windowStart(),
 			ServiceUs: uint32(min((o.end - o.start).Microseconds(), math.MaxUint32)),

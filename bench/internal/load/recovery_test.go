@@ -40,12 +40,13 @@ func resumedAt(r *Measurement, class Class) time.Duration {
 // a read-modify-write does not count as its recovery.
 func TestRecoveryOfEachClass(t *testing.T) {
 	const back = 7 * time.Second
-	for class, c := range map[Class]Config{
+	for class, cfg := range map[Class]Config{
 		SmallPut:        {ReadRatio: 0.98},
 		Insert:          {ReadRatio: 0.5, InsertRatio: 0.5},
 		ReadModifyWrite: {ReadRatio: 0.5, RMWRatio: 0.5},
 	} {
 		synctest.Test(t, func(t *testing.T) {
+			c := Plan{Config: cfg}
 			c.Clients = 4
 			c.Keys = 10
 			c.Rate = 100
@@ -58,7 +59,7 @@ func TestRecoveryOfEachClass(t *testing.T) {
 				}
 				return sleep(ctx, time.Millisecond)
 			})
-			r, err := Run(t.Context(), c, readOnly, nil)
+			r, err := Run(t.Context(), c, readOnly, Hooks{})
 			require.NoError(t, err)
 			assert.InDelta(t, back, resumedAt(r, class), float64(2*probeInterval), "class %d", class)
 			assert.InDelta(t, c.Duration, resumedAt(r, SmallGet), float64(10*probeInterval), "class %d", class)
@@ -72,12 +73,14 @@ func TestRecovery(t *testing.T) {
 		for _, blocks := range []bool{true, false} {
 			t.Run(fmt.Sprintf("rate=%v/blocks=%v", rate, blocks), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					c := Config{
-						Clients: 4, Keys: 10, ValueSize: 16, Rate: rate,
-						Duration: 4 * time.Second, DrainTimeout: 2 * time.Second, RecoveryTimeout: 30 * time.Second,
-						MaxCompletions: 1 << 17,
+					c := Plan{
+						Config:          Config{Clients: 4, Keys: 10, ValueSize: 16, Rate: rate},
+						Duration:        4 * time.Second,
+						DrainTimeout:    2 * time.Second,
+						RecoveryTimeout: 30 * time.Second,
+						MaxCompletions:  1 << 17,
 					}
-					r, err := Run(t.Context(), c, downUntil(back, blocks), nil)
+					r, err := Run(t.Context(), c, downUntil(back, blocks), Hooks{})
 					require.NoError(t, err)
 					assert.InDelta(t, back, resumedAt(r, SmallPut), float64(2*probeInterval))
 					if blocks {
@@ -90,7 +93,7 @@ func TestRecovery(t *testing.T) {
 					}
 
 					begin := time.Now()
-					r, err = Run(t.Context(), c, downUntil(time.Hour, blocks), nil)
+					r, err = Run(t.Context(), c, downUntil(time.Hour, blocks), Hooks{})
 					require.NoError(t, err)
 					assert.Zero(t, resumedAt(r, SmallPut))
 					assert.Equal(t, c.Duration+c.RecoveryTimeout, time.Since(begin))
@@ -117,10 +120,12 @@ func TestBacklogIsNotAFailure(t *testing.T) {
 				}
 				return sleep(ctx, 300*time.Millisecond)
 			})
-			r, err := Run(t.Context(), Config{
-				Clients: 2, Keys: 1, Rate: 100,
-				Duration: time.Second, DrainTimeout: time.Second, RecoveryTimeout: time.Second,
-			}, target, nil)
+			r, err := Run(t.Context(), Plan{
+				Config:          Config{Clients: 2, Keys: 1, Rate: 100},
+				Duration:        time.Second,
+				DrainTimeout:    time.Second,
+				RecoveryTimeout: time.Second,
+			}, target, Hooks{})
 			require.NoError(t, err)
 			assert.Equal(t, tt.backlog, r.Backlog, name)
 			assert.Equal(t, tt.unfinished, r.Unfinished, name)

@@ -47,9 +47,9 @@ func (l *RequestLog) Requests() (requests []Request, fullAt time.Time) {
 	return l.requests, fullAt
 }
 
-// logRequest adds an operation that has ended to Config.Requests, if that wants it.
+// logRequest adds an operation that has ended to the pool's Requests, if that wants it.
 func (e *execution) logRequest(client int, op *Op, result *Result, start, end time.Duration) {
-	l := e.cfg.Requests
+	l := e.Requests
 	if l == nil {
 		return
 	}
@@ -63,8 +63,8 @@ func (e *execution) logRequest(client int, op *Op, result *Result, start, end ti
 		Client:   client,
 		Start:    e.base.Add(start),
 		End:      e.base.Add(end),
-		Class:    e.cfg.classTags()[op.class()],
-		Bytes:    int(e.cfg.bytesOf(op, result)),
+		Class:    e.plan.classTags()[op.class()],
+		Bytes:    int(e.plan.bytesOf(op, result)),
 		LogIndex: result.LogIndex,
 	}
 	if result.Err != nil {

@@ -11,7 +11,7 @@ import (
 func TestRequestLogKeepsWhatOverlapsItsStretch(t *testing.T) {
 	at := func(ns int64) time.Time { return time.Unix(0, ns) }
 	var log RequestLog
-	e := &execution{Pool: &Pool{cfg: Config{Requests: &log}}, base: at(0)}
+	e := &execution{Pool: &Pool{Requests: &log}, base: at(0)}
 	put := &Op{Kind: Put, Value: make([]byte, 8)}
 
 	e.logRequest(0, put, &Result{}, 0, 1)

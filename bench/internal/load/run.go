@@ -4,34 +4,53 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 )
 
-// errInterrupted stops the clients when Config.Interrupt is closed.
+// errInterrupted stops the clients when Hooks.Interrupt is closed.
 var errInterrupted = errors.New("the window was interrupted")
 
+// Hooks lets the caller of [Run] follow a load and end it early. Each field may be nil.
+type Hooks struct {
+	// OnInterval is called on the goroutine of Run after each interval, so a slow callback delays the
+	// next interval. The window begins when the last warm-up interval ends. Without a warm-up, that
+	// interval is empty.
+	OnInterval func(Interval)
+	// Completed counts the operations that were acknowledged. It may be read while the load runs.
+	Completed *atomic.Int64
+	// Requests receives single operations.
+	Requests *RequestLog
+
+	// Interrupt, if it is closed during the window, ends the window at once and without a drain. The
+	// operations in flight then count neither as acknowledged nor as failed.
+	Interrupt <-chan struct{}
+	// EndWindow, if it is closed during the window, moves the end of the window to that moment. Unlike
+	// after Interrupt, the measurement is like that of a load with a shorter Duration.
+	EndWindow <-chan struct{}
+}
+
 // Run drives the target through warm-up, measurement window and drain, and returns the measurement.
-//
-// If onInterval is not nil, Run calls it on the caller's goroutine after each interval, so a slow
-// callback delays the next interval. The window begins when the last warm-up interval ends. Without
-// a warm-up, that interval is empty.
 //
 // Run returns an error and no measurement if a client cannot connect or if ctx is done. Errors of
 // individual operations are counted in the measurement, except that the first permanent error (see
 // [IsPermanent]) stops the load immediately and is returned.
-func Run(ctx context.Context, cfg Config, target Target, onInterval func(Interval)) (*Measurement, error) {
-	s, err := NewPool(ctx, cfg, target)
+func Run(ctx context.Context, plan Plan, target Target, hooks Hooks) (*Measurement, error) {
+	s, err := NewPool(ctx, plan, target)
 	if err != nil {
 		return nil, err
 	}
 	defer s.Close()
+	s.Requests = hooks.Requests
+	onInterval := hooks.OnInterval
 	if onInterval == nil {
 		onInterval = func(Interval) {}
 	}
 
-	e := s.newExecution(cfg.Warmup)
-	if cfg.hasFixedLengths() {
-		e.setWindow(cfg.Warmup, cfg.Duration)
+	e := s.newExecution(plan.Warmup)
+	e.hooks = hooks
+	if plan.hasFixedLengths() {
+		e.setWindow(plan.Warmup, plan.Duration)
 	}
 	var recordedUntil time.Duration
 	err = e.drive(ctx, func() error {
@@ -52,7 +71,7 @@ func Run(ctx context.Context, cfg Config, target Target, onInterval func(Interva
 		return nil, err
 	}
 	s.measurement.End = s.measurement.Start.Add(w.length())
-	s.measurement.Config.BacklogTimeout = e.backlogTimeout()
+	s.measurement.Plan.BacklogTimeout = e.backlogTimeout()
 
 	// What remains is the last interval of a closed loop, or the drain of an open loop.
 	last := Interval{Offset: recordedUntil - w.start, Length: w.end - recordedUntil}
@@ -76,9 +95,9 @@ func Run(ctx context.Context, cfg Config, target Target, onInterval func(Interva
 // WarmUp runs a closed loop without recording it, until the target has acknowledged at least the given
 // number of operations. It ends early after timeLimit, or if the target stops acknowledging them. Its
 // errors are those of [Run].
-func WarmUp(ctx context.Context, cfg Config, target Target, operations uint64, timeLimit time.Duration) error {
+func WarmUp(ctx context.Context, plan Plan, target Target, operations uint64, timeLimit time.Duration) error {
 	const step = 50 * time.Millisecond
-	pool, err := NewPool(ctx, cfg, target)
+	pool, err := NewPool(ctx, plan, target)
 	if err != nil {
 		return err
 	}
@@ -103,8 +122,8 @@ func (e *execution) recordIntervals(
 ) (time.Duration, error) {
 	begin := e.windowStart()
 	e.measurement.Start = e.base.Add(begin)
-	interval := e.cfg.Interval
-	if c := e.cfg.Counting; c != nil && c.SetsInterval {
+	interval := e.plan.Interval
+	if c := e.plan.Counting; c != nil && c.SetsInterval {
 		interval = checkInterval(expected)
 	}
 	counter := e.newWindowCounter(expected)
@@ -132,11 +151,11 @@ func (e *execution) passWindow(ctx context.Context, until time.Duration, counter
 		until = min(until, e.windowEnd())
 		select {
 		case <-time.After(min(until, counter.nextCheck) - e.now()):
-		case <-e.cfg.EndWindow:
+		case <-e.hooks.EndWindow:
 			e.cutWindow()
 			return nil
-		case <-e.cfg.Interrupt:
-			e.measurement.Config.Duration = counter.expectedEnd - e.windowStart()
+		case <-e.hooks.Interrupt:
+			e.measurement.Plan.Duration = counter.expectedEnd - e.windowStart()
 			e.interruptedAt.Store(int64(e.now()))
 			return cmp.Or(ctx.Err(), errInterrupted)
 		case <-ctx.Done():
@@ -156,5 +175,5 @@ func (e *execution) cutWindow() {
 	w.end = min(w.end, e.now()+time.Nanosecond)
 	e.window.Store(&w)
 	e.signalCut()
-	e.measurement.Config.Duration = w.length()
+	e.measurement.Plan.Duration = w.length()
 }

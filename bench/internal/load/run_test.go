@@ -103,7 +103,7 @@ func checkMeasurement(t *testing.T, r *Measurement, f *fakeTarget) {
 	require.NoError(t, r.WriteHlog(&hlog, ""))
 	tags := readHlog(t, &hlog)
 	var logged, series, errs, byCode uint64
-	for class, tag := range r.Config.classTags() {
+	for class, tag := range r.Plan.classTags() {
 		if h := tags[tag]; h != nil {
 			logged += uint64(h.TotalCount())
 			assert.Equal(t, r.Response(Class(class)), h, "%v: the histogram in the .hlog file differs", tag)
@@ -129,7 +129,7 @@ func checkMeasurement(t *testing.T, r *Measurement, f *fakeTarget) {
 	acked := map[string]uint64{}
 	for i, revision := range r.AckedRevisions {
 		if revision > 0 {
-			acked[string(r.Config.AppendKey(nil, i))] = revision
+			acked[string(r.Plan.AppendKey(nil, i))] = revision
 		}
 	}
 	if !maps.Equal(acked, f.acked) {
@@ -168,12 +168,12 @@ func TestOpenLoopAvoidsCoordinatedOmission(t *testing.T) {
 			}
 			return sleep(ctx, d)
 		})
-		c := testConfig()
+		c := testPlan()
 		c.Clients = 1
 		c.Rate = 100
 		c.Warmup = 2 * time.Second
 		c.Duration = 10 * time.Second
-		r, err := Run(t.Context(), c, f, nil)
+		r, err := Run(t.Context(), c, f, Hooks{})
 		require.NoError(t, err)
 		checkMeasurement(t, r, f)
 		assert.EqualValues(t, 1000, r.Operations)
@@ -216,10 +216,10 @@ func TestClosedLoopHidesStall(t *testing.T) {
 			}
 			return sleep(ctx, d)
 		})
-		c := testConfig()
+		c := testPlan()
 		c.Clients = 1
 		c.Duration = 10 * time.Second
-		r, err := Run(t.Context(), c, f, nil)
+		r, err := Run(t.Context(), c, f, Hooks{})
 		require.NoError(t, err)
 		checkMeasurement(t, r, f)
 		// There are 500 operations before the stall, one during it and 399 after it. The operation that
@@ -237,23 +237,23 @@ func TestClosedLoopHidesStall(t *testing.T) {
 func TestWindowAccounting(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
-		change func(*Config)
+		change func(*Plan)
 	}{
-		{"closed", func(*Config) {}},
-		{"open", func(c *Config) { c.Rate = 500 }},
-		{"no warm-up", func(c *Config) { c.Warmup = 0 }},
-		{"odd intervals", func(c *Config) { c.Interval = 300 * time.Millisecond }},
+		{"closed", func(*Plan) {}},
+		{"open", func(c *Plan) { c.Rate = 500 }},
+		{"no warm-up", func(c *Plan) { c.Warmup = 0 }},
+		{"odd intervals", func(c *Plan) { c.Interval = 300 * time.Millisecond }},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f := newFakeTarget(fixedLatency(3 * time.Millisecond))
-				c := testConfig()
+				c := testPlan()
 				c.ReadRatio = 0.5
 				c.Warmup = 1500 * time.Millisecond
 				c.Duration = 2500 * time.Millisecond
 				tt.change(&c)
 				var reported []Interval
-				r, err := Run(t.Context(), c, f, func(iv Interval) { reported = append(reported, iv) })
+				r, err := Run(t.Context(), c, f, Hooks{OnInterval: func(iv Interval) { reported = append(reported, iv) }})
 				require.NoError(t, err)
 				checkMeasurement(t, r, f)
 				// The target is not overloaded, so each operation starts exactly when it is due.
@@ -295,10 +295,10 @@ func TestIntervalPercentilesCoverAllKinds(t *testing.T) {
 			}
 			return sleep(ctx, time.Millisecond)
 		})
-		c := testConfig()
+		c := testPlan()
 		c.ReadRatio = 0.9
 		c.Interval = c.Duration
-		r, err := Run(t.Context(), c, f, nil)
+		r, err := Run(t.Context(), c, f, Hooks{})
 		require.NoError(t, err)
 		if len(r.Intervals) != 1 {
 			t.Fatalf("%d intervals", len(r.Intervals))
@@ -314,11 +314,11 @@ func TestIntervalPercentilesCoverAllKinds(t *testing.T) {
 func TestOverloadIsDrained(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeTarget(fixedLatency(2 * time.Millisecond))
-		c := testConfig()
+		c := testPlan()
 		c.Clients = 1
 		c.Rate = 1000
 		c.Duration = 2 * time.Second
-		r, err := Run(t.Context(), c, f, nil)
+		r, err := Run(t.Context(), c, f, Hooks{})
 		require.NoError(t, err)
 		checkMeasurement(t, r, f)
 		if r.Operations != 2000 || r.Unfinished != 0 || r.DrainTime != 2*time.Second {
@@ -339,13 +339,13 @@ func TestOverloadIsDrained(t *testing.T) {
 func TestBacklogTimeout(t *testing.T) {
 	for clients, want := range map[int]time.Duration{100: 5 * time.Second, 1: time.Second} {
 		synctest.Test(t, func(t *testing.T) {
-			c := testConfig()
+			c := testPlan()
 			c.Rate = 10
 			c.Clients = clients
 			c.BacklogTimeout = time.Second
 			c.DrainTimeout = 10 * time.Second
 			start := time.Now()
-			r, err := Run(t.Context(), c, newFakeTarget(fixedLatency(5*time.Second)), nil)
+			r, err := Run(t.Context(), c, newFakeTarget(fixedLatency(5*time.Second)), Hooks{})
 			require.NoError(t, err)
 			assert.InDelta(t, (c.Duration + want).Seconds(), time.Since(start).Seconds(), 0.2, "%d clients", clients)
 			assert.Equal(t, clients == 1, r.Unfinished > 0, "%d clients: %d unfinished", clients, r.Unfinished)
@@ -356,10 +356,10 @@ func TestBacklogTimeout(t *testing.T) {
 func TestDrainTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeTarget(fixedLatency(time.Hour))
-		c := testConfig()
+		c := testPlan()
 		c.DrainTimeout = 3 * time.Second
 		start := time.Now()
-		r, err := Run(t.Context(), c, f, nil)
+		r, err := Run(t.Context(), c, f, Hooks{})
 		require.NoError(t, err)
 		checkMeasurement(t, r, f)
 		took := time.Since(start)
@@ -370,7 +370,7 @@ func TestDrainTimeout(t *testing.T) {
 
 		c.Rate = 10
 		f = newFakeTarget(fixedLatency(time.Hour))
-		if r, err = Run(t.Context(), c, f, nil); err != nil {
+		if r, err = Run(t.Context(), c, f, Hooks{}); err != nil {
 			t.Fatal(err)
 		}
 		if r.Operations != 0 || r.Unfinished != 10 {
@@ -385,12 +385,12 @@ func TestRunStopsOnCancellation(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				ctx, cancel := context.WithTimeout(t.Context(), at)
 				defer cancel()
-				c := testConfig()
+				c := testPlan()
 				c.Warmup = time.Second
 				c.Duration = 10 * time.Second
 				c.Rate = rate
 				start := time.Now()
-				_, err := Run(ctx, c, newFakeTarget(fixedLatency(10*time.Millisecond)), nil)
+				_, err := Run(ctx, c, newFakeTarget(fixedLatency(10*time.Millisecond)), Hooks{})
 				require.ErrorIs(t, err, context.DeadlineExceeded)
 				assert.Equal(t, at, time.Since(start), "rate %v", rate)
 			})
@@ -408,9 +408,9 @@ func TestErrorsAreCountedByCode(t *testing.T) {
 			r := sleep(ctx, time.Millisecond)
 			return Result{Err: cmp.Or(r.Err, errs[since.Milliseconds()/100%5])}
 		})
-		c := testConfig()
+		c := testPlan()
 		c.Rate = 1000
-		r, err := Run(t.Context(), c, f, nil)
+		r, err := Run(t.Context(), c, f, Hooks{})
 		require.NoError(t, err)
 		checkMeasurement(t, r, f)
 		// Each error lasts for 100 ms, or 100 operations, and occurs twice.
@@ -427,10 +427,10 @@ func TestClosedLoopBacksOff(t *testing.T) {
 		f := newFakeTarget(func(context.Context, time.Duration, *Op) Result {
 			return Result{Err: status.Error(codes.Unavailable, "dead")}
 		})
-		c := testConfig()
+		c := testPlan()
 		c.Clients = 1
 		c.Duration = 10 * time.Second
-		r, err := Run(t.Context(), c, f, nil)
+		r, err := Run(t.Context(), c, f, Hooks{})
 		require.NoError(t, err)
 		checkMeasurement(t, r, f)
 		if r.Errors < 90 || r.Errors > 120 {
@@ -441,7 +441,7 @@ func TestClosedLoopBacksOff(t *testing.T) {
 
 func TestOpenFails(t *testing.T) {
 	target := &limitedTarget{fakeTarget: newFakeTarget(fixedLatency(0)), maxSenders: 2}
-	_, err := Run(t.Context(), testConfig(), target, nil)
+	_, err := Run(t.Context(), testPlan(), target, Hooks{})
 	assert.ErrorIs(t, err, errTooManyClients)
 	if target.openSenders() != 0 {
 		t.Errorf("%d clients left open", target.openSenders())
@@ -479,7 +479,7 @@ func TestPreloadWritesEveryKeyOnce(t *testing.T) {
 		c.Keys = 50
 		c.ReadRatio = 1
 		c.KeyDistribution = Uniform
-		err := WriteKeys(t.Context(), c, f, Put)
+		err := WriteKeys(t.Context(), c, Bulk{}, f, Put)
 		require.NoError(t, err)
 		for i := range c.Keys {
 			n := writes[string(c.AppendKey(nil, i))]
@@ -509,17 +509,17 @@ func TestWriteKeysAndReadBackRetry(t *testing.T) {
 		})
 		c := testConfig()
 		keys := make([]int, c.Keys)
-		err := WriteKeys(t.Context(), c, f, Put)
+		err := WriteKeys(t.Context(), c, Bulk{}, f, Put)
 		require.NoError(t, err)
 		assert.Len(t, f.acked, c.Keys)
-		readings, err := ReadBack(t.Context(), c, f, keys, c.Keys, 0, time.Now())
+		readings, err := ReadBack(t.Context(), c, Bulk{}, f, keys, c.Keys, 0, time.Now())
 		require.NoError(t, err)
 		assert.Len(t, readings, c.Keys)
 
 		every = 1
-		err = WriteKeys(t.Context(), c, f, Put)
+		err = WriteKeys(t.Context(), c, Bulk{}, f, Put)
 		require.ErrorIs(t, err, full)
-		_, err = ReadBack(t.Context(), c, f, keys, 1, 0, time.Now())
+		_, err = ReadBack(t.Context(), c, Bulk{}, f, keys, 1, 0, time.Now())
 		require.ErrorIs(t, err, full)
 	})
 }
@@ -534,14 +534,14 @@ func (noopTarget) Do(context.Context, *Op) Result            { return Result{} }
 func BenchmarkGenerator(b *testing.B) {
 	for _, clients := range []int{1, 256} {
 		b.Run(fmt.Sprintf("clients=%d", clients), func(b *testing.B) {
-			c := testConfig()
+			c := testPlan()
 			c.Clients = clients
 			c.ValueSize = 256
 			c.Duration = 100 * time.Millisecond
 			var ops uint64
 			var took time.Duration
 			for b.Loop() {
-				r, err := Run(b.Context(), c, noopTarget{}, nil)
+				r, err := Run(b.Context(), c, noopTarget{}, Hooks{})
 				if err != nil {
 					b.Fatal(err)
 				}
@@ -557,7 +557,7 @@ func BenchmarkGenerator(b *testing.B) {
 // TestClientDoesNotAllocate checks that the number of allocations does not grow with the number of
 // operations.
 func TestClientDoesNotAllocate(t *testing.T) {
-	c := testConfig()
+	c := testPlan()
 	c.Clients = 1
 	c.Duration = 200 * time.Millisecond
 	c.ReadRatio = 0.5
@@ -566,7 +566,7 @@ func TestClientDoesNotAllocate(t *testing.T) {
 	c.MaxCompletions = 1 << 22 // allocated once, up front
 	var ops uint64
 	allocs := testing.AllocsPerRun(1, func() {
-		r, err := Run(t.Context(), c, noopTarget{}, nil)
+		r, err := Run(t.Context(), c, noopTarget{}, Hooks{})
 		if err != nil {
 			t.Error(err)
 			return
@@ -583,12 +583,12 @@ func TestClientDoesNotAllocate(t *testing.T) {
 // TestOpenLoopIsOnTime checks with real timers that operations are sent on schedule. Because the
 // machine may be busy, the bound is generous and only one of five attempts must meet it.
 func TestOpenLoopIsOnTime(t *testing.T) {
-	c := testConfig()
+	c := testPlan()
 	c.Rate = 500
 	c.Duration = 400 * time.Millisecond
 	c.Clients = 2
 	for try := 1; ; try++ {
-		r, err := Run(t.Context(), c, noopTarget{}, nil)
+		r, err := Run(t.Context(), c, noopTarget{}, Hooks{})
 		require.NoError(t, err)
 		if r.Operations != 200 || r.Lag().TotalCount() != 200 {
 			t.Errorf("%d operations, %d lags", r.Operations, r.Lag().TotalCount())
@@ -607,7 +607,7 @@ func TestOpenLoopIsOnTime(t *testing.T) {
 	c.Rate = 0.01
 	c.Duration = time.Hour // the second operation is due in 100 s
 	start := time.Now()
-	_, err := Run(ctx, c, noopTarget{}, nil)
+	_, err := Run(ctx, c, noopTarget{}, Hooks{})
 	assert.ErrorIs(t, err, context.DeadlineExceeded)
 	took := time.Since(start)
 	assert.LessOrEqual(t, took, 10*time.Second, "stopping took %v", took)
@@ -629,7 +629,7 @@ func TestDropsBacklog(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c := testConfig()
+				c := testPlan()
 				c.Rate = tt.rate
 				c.Clients = tt.clients
 				c.DropsBacklog = true
@@ -642,7 +642,7 @@ func TestDropsBacklog(t *testing.T) {
 					time.Sleep(time.Millisecond)
 					<-server
 					return sleep(ctx, tt.delay)
-				}), nil)
+				}), Hooks{})
 				require.NoError(t, err)
 				assert.Equal(t, tt.overloaded, r.IsOverloaded())
 				assert.Zero(t, r.Errors+r.Unfinished)

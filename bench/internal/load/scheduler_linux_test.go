@@ -27,14 +27,14 @@ func (s *timeSliceTarget) Do(context.Context, *Op) Result {
 func TestOnlyOpenLoopShortensSchedulerSlices(t *testing.T) {
 	testutil.SkipWithoutProc(t)
 	slice := func(rate float64) time.Duration {
-		c := testConfig()
+		c := testPlan()
 		c.Clients = 1
 		c.Rate = rate
 		c.Warmup = 0
 		c.Duration = 20 * time.Millisecond
 		var s timeSliceTarget
 		testutil.Eventually(t, "a window has an operation", func() bool { // a busy machine may stall for 20 ms
-			r, err := Run(t.Context(), c, &s, nil)
+			r, err := Run(t.Context(), c, &s, Hooks{})
 			require.NoError(t, err, "rate %v", rate)
 			return r.Operations > 0
 		})

@@ -85,7 +85,7 @@ func TestPreloadWritesBothSizes(t *testing.T) {
 		}
 		return Result{}
 	})
-	err := WriteKeys(t.Context(), c, target, Put)
+	err := WriteKeys(t.Context(), c, Bulk{}, target, Put)
 	require.NoError(t, err)
 	assert.ElementsMatch(t, []string{"k/0000000000000000", "k/0000000000000100", "k/0000000000000200"}, largeKeys)
 	assert.Equal(t, len(largeKeys), c.Large.Keys(c.Keys))
@@ -96,7 +96,7 @@ func TestScheduleOfLargeOperations(t *testing.T) {
 	for _, arrivals := range []string{Even, Random} {
 		startTimes := func(latency time.Duration) (starts []time.Duration) {
 			synctest.Test(t, func(t *testing.T) {
-				c := configWithLargeValues(0.1)
+				c := Plan{Config: configWithLargeValues(0.1), Duration: time.Second}
 				c.Clients = 64
 				c.Rate = 1000
 				c.Arrivals = arrivals
@@ -110,7 +110,7 @@ func TestScheduleOfLargeOperations(t *testing.T) {
 					mu.Unlock()
 					return sleep(ctx, latency)
 				})
-				_, err := Run(t.Context(), c, target, nil)
+				_, err := Run(t.Context(), c, target, Hooks{})
 				require.NoError(t, err)
 			})
 			return starts
@@ -124,13 +124,13 @@ func TestScheduleOfLargeOperations(t *testing.T) {
 
 func TestClassesAreRecordedSeparately(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := configWithLargeValues(0.1)
+		c := Plan{Config: configWithLargeValues(0.1), Duration: time.Second}
 		c.ReadRatio = 0.5
 		latency := func(class Class) time.Duration { return time.Duration(1+class) * time.Millisecond }
 		target := newFakeTarget(func(ctx context.Context, _ time.Duration, op *Op) Result {
 			return sleep(ctx, latency(classOf(op.Kind, c.ValueSizeOf(c.KeyIndex(op.Key)) == testLargeSize)))
 		})
-		r, err := Run(t.Context(), c, target, nil)
+		r, err := Run(t.Context(), c, target, Hooks{})
 		require.NoError(t, err)
 
 		var hlog bytes.Buffer
@@ -152,8 +152,7 @@ func TestClassesAreRecordedSeparately(t *testing.T) {
 func TestSampledKeysHaveBothSizes(t *testing.T) {
 	c := configWithLargeValues(0.01)
 	c.Keys = 6400
-	c.SampledKeys = 64
-	s := newSampler(&c)
+	s := newSampler(&c, 64)
 	sampled := map[bool]bool{}
 	for key := range c.Keys {
 		if s.begin(key, 0) != nil {

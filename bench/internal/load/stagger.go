@@ -20,15 +20,15 @@ type stagger struct {
 
 // staggerPause returns the pause of a client whose first operation has lasted from start to end.
 func (e *execution) staggerPause(client int, start, end time.Duration) time.Duration {
-	isInStep := e.pacer == nil && !e.isSlice && !e.cfg.thinks() && e.cfg.Clients > 1
+	isInStep := e.pacer == nil && !e.isSlice && !e.plan.thinks() && e.plan.Clients > 1
 	latency := end - start
 	// The client must have been back for a latency when the window begins.
-	room := min(e.cfg.maxWarmup(), e.windowStart()) - end - latency
+	room := min(e.plan.maxWarmup(), e.windowStart()) - end - latency
 	if !isInStep || room <= 0 {
 		return 0
 	}
-	source := newWyrand(e.cfg.Seed, ^uint64(client)) // the stream of a thinker, which this load lacks
-	fraction := rand.New(&source).Float64()          //nolint:gosec // the pauses must be reproducible
+	source := newWyrand(e.plan.Seed, ^uint64(client)) // the stream of a thinker, which this load lacks
+	fraction := rand.New(&source).Float64()           //nolint:gosec // the pauses must be reproducible
 	pause := time.Duration(fraction * float64(min(staggerLatencies*latency, room/2)))
 
 	e.stagger.mu.Lock()

@@ -12,7 +12,7 @@ import (
 func TestClientsDoNotStayInStep(t *testing.T) {
 	const latency = 100 * time.Millisecond
 	for _, longest := range []time.Duration{0, time.Minute} {
-		c := testConfig()
+		c := testPlan()
 		c.Clients = 200
 		c.Warmup = 4 * latency
 		c.WarmupRange.Max = longest
@@ -32,12 +32,12 @@ func TestClientsDoNotStayInStep(t *testing.T) {
 }
 
 func TestStaggerStaysOutOfTheWindow(t *testing.T) {
-	c := testConfig()
+	c := testPlan()
 	c.Clients = 50
 	for _, c.DurationRange.Max = range []time.Duration{0, time.Minute} {
 		for c.Warmup = 10 * time.Millisecond; c.Warmup < 300*time.Millisecond; c.Warmup += 35 * time.Millisecond {
 			r := runInFakeTime(t, c, fixedLatency(50*time.Millisecond))
-			assert.Equal(t, c.Warmup, r.Config.Warmup)
+			assert.Equal(t, c.Warmup, r.Plan.Warmup)
 			assert.InEpsilon(t, 1000, r.OpsPerSecond(), 1e-6, c.Warmup)
 		}
 	}

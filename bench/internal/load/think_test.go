@@ -23,7 +23,7 @@ func TestThinkTimeMatchesArithmetic(t *testing.T) {
 		// If the clients started together, this load would have 50% more operations.
 		{clients: 1000, thinkTime: time.Second, window: 2 * time.Second},
 	} {
-		c := testConfig()
+		c := testPlan()
 		c.Clients = tt.clients
 		c.ThinkTime = tt.thinkTime
 		c.Warmup = 0
@@ -37,7 +37,7 @@ func TestThinkTimeMatchesArithmetic(t *testing.T) {
 func TestThinkTimeIsExponentialAndKeepsTheRequests(t *testing.T) {
 	const latency = time.Millisecond
 	run := func(thinkTime time.Duration, seed uint64) (requests []string, pauses []time.Duration) {
-		c := testConfig()
+		c := testPlan()
 		c.Clients = 1
 		c.ThinkTime = thinkTime
 		c.Seed = seed
@@ -69,10 +69,10 @@ func TestThinkTimeIsExponentialAndKeepsTheRequests(t *testing.T) {
 
 func TestThinkTimeEndsWithTheWindow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := testConfig()
+		c := testPlan()
 		c.ThinkTime = time.Hour
 		c.DurationRange.Max = 20 * time.Second // the pauses begin before the window is known
-		r, err := Run(t.Context(), c, newFakeTarget(fixedLatency(time.Millisecond)), nil)
+		r, err := Run(t.Context(), c, newFakeTarget(fixedLatency(time.Millisecond)), Hooks{})
 		require.NoError(t, err)
 		assert.Zero(t, time.Since(r.End))
 		assert.Zero(t, r.Unfinished)
@@ -82,9 +82,11 @@ func TestThinkTimeEndsWithTheWindow(t *testing.T) {
 // All clients are pausing when the window ends, and one of them must still find the end of the outage.
 func TestThinkTimeAwaitsRecovery(t *testing.T) {
 	const back = 7 * time.Second
-	c := Config{
-		Clients: 4, Keys: 10, ThinkTime: 500 * time.Millisecond,
-		Duration: 4 * time.Second, RecoveryTimeout: 30 * time.Second, MaxCompletions: 1 << 17,
+	c := Plan{
+		Config:          Config{Clients: 4, Keys: 10, ThinkTime: 500 * time.Millisecond},
+		Duration:        4 * time.Second,
+		RecoveryTimeout: 30 * time.Second,
+		MaxCompletions:  1 << 17,
 	}
 	r := runInFakeTime(t, c, func(ctx context.Context, since time.Duration, _ *Op) Result {
 		if since >= time.Second && since < back {
@@ -96,7 +98,7 @@ func TestThinkTimeAwaitsRecovery(t *testing.T) {
 }
 
 func TestOpenLoopIgnoresThinkTime(t *testing.T) {
-	c := testConfig()
+	c := testPlan()
 	c.Rate = 100
 	c.ThinkTime = time.Hour
 	assert.InEpsilon(t, 100, runInFakeTime(t, c, fixedLatency(time.Millisecond)).OpsPerSecond(), 0.01)

@@ -31,18 +31,18 @@ func (r LengthRange) Narrow(shortest, longest time.Duration) LengthRange {
 	return LengthRange{Min: r.Clamp(shortest), Max: r.Clamp(max(shortest, longest))}
 }
 
-// WindowFor returns the length of the window for operations with the given mean latency. Config.Counting
+// WindowFor returns the length of the window for operations with the given mean latency. Plan.Counting
 // must be nil.
-func (c *Config) WindowFor(latency time.Duration) time.Duration {
-	return c.windowPhase().length(&tally{latency: latency})
+func (p *Plan) WindowFor(latency time.Duration) time.Duration {
+	return p.windowPhase().length(&tally{latency: latency})
 }
 
 // maxWarmup returns the longest that the warm-up can last.
-func (c *Config) maxWarmup() time.Duration {
-	if c.WarmupRange.IsFixed() {
-		return c.Warmup
+func (p *Plan) maxWarmup() time.Duration {
+	if p.WarmupRange.IsFixed() {
+		return p.Warmup
 	}
-	return c.WarmupRange.Max
+	return p.WarmupRange.Max
 }
 
 // extend returns the planned length if that suffices, and otherwise the needed one, rounded up.
@@ -73,8 +73,8 @@ func (e *execution) setWindow(start, length time.Duration) {
 // length that it is expected to have. If a length is not fixed, it also sets the window.
 func (e *execution) warmUp(ctx context.Context, onInterval func(Interval)) (time.Duration, error) {
 	var start time.Duration
-	for length := e.nextWarmupEnd(0, e.cfg.Warmup); ; {
-		end := min(start+e.cfg.Interval, length)
+	for length := e.nextWarmupEnd(0, e.plan.Warmup); ; {
+		end := min(start+e.plan.Interval, length)
 		if !e.sleepUntil(ctx, end, nil) {
 			return 0, ctx.Err()
 		}
@@ -94,16 +94,16 @@ func (e *execution) warmUp(ctx context.Context, onInterval func(Interval)) (time
 		}
 
 		iv.Window = window
-		if e.cfg.countsWindow() { // it is cut once it has its counts
-			iv.Window = e.cfg.DurationRange.Max
+		if e.plan.countsWindow() { // it is cut once it has its counts
+			iv.Window = e.plan.DurationRange.Max
 		}
-		if !e.cfg.hasFixedLengths() {
+		if !e.plan.hasFixedLengths() {
 			// An operation that has ended at this very moment may already have counted as warm-up.
 			e.setWindow(e.now()+time.Nanosecond, iv.Window)
 		}
-		e.measurement.Config.Duration = iv.Window
-		e.measurement.Config.Warmup = length
-		e.measurement.Shortfall = e.cfg.warmupPhase().shortfall(&t)
+		e.measurement.Plan.Duration = iv.Window
+		e.measurement.Plan.Warmup = length
+		e.measurement.Shortfall = e.plan.warmupPhase().shortfall(&t)
 		onInterval(iv)
 		return window, nil
 	}
@@ -111,22 +111,22 @@ func (e *execution) warmUp(ctx context.Context, onInterval func(Interval)) (time
 
 // nextWarmupEnd returns when to decide again whether a warm-up that has lasted for elapsed is over.
 func (e *execution) nextWarmupEnd(elapsed, needed time.Duration) time.Duration {
-	if r := e.cfg.WarmupRange; e.cfg.Counting != nil && !r.IsFixed() { // it may last milliseconds or minutes
+	if r := e.plan.WarmupRange; e.plan.Counting != nil && !r.IsFixed() { // it may last milliseconds or minutes
 		return r.Clamp(roundUp(min(needed, max(elapsed+elapsed/checksPerWindow, MinCountedLength))))
 	}
-	return min(needed, max(e.cfg.Warmup, elapsed+extensionStep))
+	return min(needed, max(e.plan.Warmup, elapsed+extensionStep))
 }
 
 // neededLengths returns the lengths that the tally of the warm-up so far calls for.
 func (e *execution) neededLengths(t *tally) (warmup, window time.Duration) {
 	_, staggeredAt := e.stagger.progress(t.elapsed)
-	warmup = min(extend(e.cfg.warmupPhase().length(t), staggeredAt+t.latency), e.cfg.maxWarmup())
+	warmup = min(extend(e.plan.warmupPhase().length(t), staggeredAt+t.latency), e.plan.maxWarmup())
 	if t.operations == 0 { // a longer window would only delay the news of a stall
-		return warmup, e.cfg.Duration
+		return warmup, e.plan.Duration
 	}
-	window = e.cfg.windowPhase().length(t)
-	if e.cfg.countsWindow() && window != e.cfg.Duration {
-		window = e.cfg.DurationRange.Clamp(roundUp(window))
+	window = e.plan.windowPhase().length(t)
+	if e.plan.countsWindow() && window != e.plan.Duration {
+		window = e.plan.DurationRange.Clamp(roundUp(window))
 	}
 	return warmup, window
 }
@@ -136,10 +136,10 @@ func (e *execution) neededLengths(t *tally) (warmup, window time.Duration) {
 func (e *execution) slowestLatency(responses uint64) time.Duration {
 	now := e.now()
 	paused, _ := e.stagger.progress(now)
-	active := now - paused/time.Duration(e.cfg.Clients)
+	active := now - paused/time.Duration(e.plan.Clients)
 
 	// This is Little's law, except that no operation can have taken longer than the load so far.
-	clients := float64(e.cfg.Clients)
+	clients := float64(e.plan.Clients)
 	cycle := time.Duration(float64(active) * clients / max(clients, float64(responses)))
 	return max(cycle, e.classTimes.slowest(now))
 }

@@ -31,32 +31,32 @@ func burstyLink(batches ...int) handler {
 }
 
 // runInFakeTime returns the measurement of a load, after checking that it is consistent.
-func runInFakeTime(t *testing.T, c Config, handle handler) (r *Measurement) {
+func runInFakeTime(t *testing.T, c Plan, handle handler) (r *Measurement) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeTarget(handle)
 		var announced []time.Duration
 		var err error
-		r, err = Run(t.Context(), c, f, func(iv Interval) {
+		r, err = Run(t.Context(), c, f, Hooks{OnInterval: func(iv Interval) {
 			if iv.BeginsWindow() {
 				announced = append(announced, time.Since(f.base), iv.Window)
 			}
-		})
+		}})
 		require.NoError(t, err)
 		checkMeasurement(t, r, f)
 		longest := r.Window()
 		if c.countsWindow() {
 			longest = c.DurationRange.Max
 		}
-		assert.Equal(t, []time.Duration{r.Config.Warmup, longest}, announced)
-		assert.InDelta(t, r.Config.Warmup, r.Start.Sub(f.base), 1)
+		assert.Equal(t, []time.Duration{r.Plan.Warmup, longest}, announced)
+		assert.InDelta(t, r.Plan.Warmup, r.Start.Sub(f.base), 1)
 	})
 	return r
 }
 
 // A plain count of the responses would be off by up to 12%.
 func TestBurstsDoNotDistortThroughput(t *testing.T) {
-	c := testConfig()
+	c := testPlan()
 	c.Clients = 16
 	for _, batches := range [][]int{{1}, {16}, {1, 15}, {3, 5, 8}} {
 		for c.Warmup = 500 * time.Millisecond; c.Warmup < 700*time.Millisecond; c.Warmup += 35 * time.Millisecond {
@@ -70,7 +70,7 @@ func TestBurstsDoNotDistortThroughput(t *testing.T) {
 
 // An overloaded target begins the window with one operation of the warm-up from each client.
 func TestOverloadedOpenLoopAchievesTheRateOfTheLink(t *testing.T) {
-	c := testConfig()
+	c := testPlan()
 	c.Clients = 16
 	c.Rate = 200
 	c.DropsWarmupBacklog = true
@@ -85,7 +85,7 @@ func TestOverloadedOpenLoopAchievesTheRateOfTheLink(t *testing.T) {
 
 // Clients that start together share one batch at first, which then falls apart.
 func TestShrinkingBatchesDoNotExceedTheLink(t *testing.T) {
-	c := testConfig()
+	c := testPlan()
 	c.Clients = 16
 	for c.Warmup = 500 * time.Millisecond; c.Warmup < 700*time.Millisecond; c.Warmup += 35 * time.Millisecond {
 		batches := append(slices.Repeat([]int{16}, 6), slices.Repeat([]int{1}, 1000)...)
@@ -109,7 +109,7 @@ func TestSlowOperationsExtendTheLengths(t *testing.T) {
 		"failing":       {handle: failing, warmup: 300 * ms, window: time.Second},
 		"stalled":       {handle: fixedLatency(time.Hour), warmup: 10 * time.Second, window: time.Second},
 	} {
-		c := testConfig()
+		c := testPlan()
 		c.Keys = 1
 		c.SampledKeys = 1
 		c.Warmup = 300 * ms
@@ -120,7 +120,7 @@ func TestSlowOperationsExtendTheLengths(t *testing.T) {
 			c.DurationRange.Max = 20 * time.Second
 		}
 		r := runInFakeTime(t, c, tt.handle)
-		assert.Equal(t, tt.warmup, r.Config.Warmup, name)
+		assert.Equal(t, tt.warmup, r.Plan.Warmup, name)
 		assert.Equal(t, tt.window, r.Window(), name)
 		assert.InDelta(t, -tt.warmup, r.Histories[0].Accesses[0].Call, 1, "%s: times count from the window", name)
 	}
@@ -152,8 +152,8 @@ func thinLink(isPaced bool) handler {
 	}
 }
 
-func mixedSizes(seed uint64) Config {
-	c := testConfig()
+func mixedSizes(seed uint64) Plan {
+	c := testPlan()
 	c.Clients = 32
 	c.Seed = seed
 	c.ValueSize = 256

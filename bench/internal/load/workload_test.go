@@ -59,7 +59,7 @@ func TestKeysMatchTheirIndex(t *testing.T) {
 			Keys:    rapid.IntRange(1, 3000).Draw(t, "keys"), KeyPrefix: "k-",
 			KeyDistribution: rapid.SampledFrom(allDistributions).Draw(t, "distribution"),
 			ReadRatio:       rapid.Float64Range(0, 1).Draw(t, "ratio"), ValueSize: rapid.IntRange(0, 40).Draw(t, "value"),
-			Seed: rapid.Uint64().Draw(t, "seed"), Duration: 1,
+			Seed: rapid.Uint64().Draw(t, "seed"),
 		}
 		s := newWorkload(&c, rapid.IntRange(0, c.Clients-1).Draw(t, "client"), newSharedState(&c))
 		for range 20 {

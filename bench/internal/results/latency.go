@@ -84,7 +84,7 @@ func (r *LoadResult) setLatencies(measured *load.Measurement) {
 	r.Histograms = map[string]*Histogram{AllOperations: NewHistogram(measured.ResponseAll(), failed)}
 
 	for _, op := range operationTypes {
-		if measured.Config.Large.Size == 0 && IsSizeClass(op.name) {
+		if measured.Plan.Large.Size == 0 && IsSizeClass(op.name) {
 			continue
 		}
 		var failed uint64
@@ -126,7 +126,7 @@ func (t *Trial) IncludeOverrun(measured *load.Measurement) {
 			if overrun := int64(measured.MaxOverrun[class]); overrun > latency.MaxNs {
 				latency.MaxNs = overrun
 				t.Response[op] = latency
-				if measured.Config.Rate == 0 { // an interrupted open loop has service times of its own
+				if measured.Plan.Rate == 0 { // an interrupted open loop has service times of its own
 					t.Service[op] = latency
 				}
 			}

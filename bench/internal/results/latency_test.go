@@ -76,10 +76,11 @@ func mixedTrial(t *testing.T, put putFunc) Trial {
 	t.Helper()
 	var encoded []byte
 	synctest.Test(t, func(t *testing.T) {
-		cfg := load.Config{
-			Clients: 64, Rate: 2000, Keys: 10, ValueSize: 8, ReadRatio: 0.995, Duration: 2 * time.Second, Seed: 1,
+		cfg := load.Plan{
+			Config:   load.Config{Clients: 64, Rate: 2000, Keys: 10, ValueSize: 8, ReadRatio: 0.995, Seed: 1},
+			Duration: 2 * time.Second,
 		}
-		measured, err := load.Run(t.Context(), cfg, put, nil)
+		measured, err := load.Run(t.Context(), cfg, put, load.Hooks{})
 		require.NoError(t, err)
 		encoded, err = json.Marshal(measured)
 		require.NoError(t, err)

@@ -68,7 +68,7 @@ func NewLoadResult(measured *load.Measurement) LoadResult {
 		ShortSliceErrors: measured.CountSliceErrors,
 		Unfinished:       measured.Unfinished,
 		Backlog:          measured.Backlog,
-		Overloaded:       measured.Config.DropsBacklog && measured.IsOverloaded(),
+		Overloaded:       measured.Plan.DropsBacklog && measured.IsOverloaded(),
 		OpsPerS:          measured.OpsPerSecond(),
 		BytesPerS:        measured.BytesPerSecond(),
 		EdgeOperations:   edgeOperations(measured),

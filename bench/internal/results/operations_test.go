@@ -70,11 +70,14 @@ func (rejectsLargePuts) Open(context.Context, int) (load.Sender, error) {
 func TestLatenciesBySize(t *testing.T) {
 	var measured load.Measurement
 	synctest.Test(t, func(t *testing.T) {
-		cfg := load.Config{
-			Clients: 64, Rate: 2000, Keys: 10, ValueSize: 8, ReadRatio: 0.5, Duration: 2 * time.Second, Seed: 1,
-			Large: load.LargeValues{Size: 100, Ratio: 0.005},
+		cfg := load.Plan{
+			Config: load.Config{
+				Clients: 64, Rate: 2000, Keys: 10, ValueSize: 8, ReadRatio: 0.5, Seed: 1,
+				Large: load.LargeValues{Size: 100, Ratio: 0.005},
+			},
+			Duration: 2 * time.Second,
 		}
-		local, err := load.Run(t.Context(), cfg, rejectsLargePuts{}, nil)
+		local, err := load.Run(t.Context(), cfg, rejectsLargePuts{}, load.Hooks{})
 		require.NoError(t, err)
 		encoded, err := json.Marshal(local)
 		require.NoError(t, err)

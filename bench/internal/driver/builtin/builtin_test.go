@@ -87,10 +87,13 @@ func TestSendHonorsContext(t *testing.T) {
 	require.Error(t, silent(ctx, put("a", "1")).Err, "a silent server responded")
 }
 
-func loadConfig() load.Config {
-	return load.Config{
-		Clients: 4, ReadRatio: 0.5, Keys: 50, KeyDistribution: load.Uniform, ValueSize: 64,
-		Seed: 1, Warmup: 50 * time.Millisecond, Duration: 200 * time.Millisecond,
+func loadPlan() load.Plan {
+	return load.Plan{
+		Config: load.Config{
+			Clients: 4, ReadRatio: 0.5, Keys: 50, KeyDistribution: load.Uniform, ValueSize: 64, Seed: 1,
+		},
+		Warmup:   50 * time.Millisecond,
+		Duration: 200 * time.Millisecond,
 	}
 }
 
@@ -115,13 +118,13 @@ func TestLoadOnACluster(t *testing.T) {
 		}
 		targetClient, err := builtin.Raftkv().NewClient(o)
 		require.NoError(t, err)
-		cfg := loadConfig()
-		err = load.WriteKeys(t.Context(), cfg, targetClient, load.Put)
+		cfg := loadPlan()
+		err = load.WriteKeys(t.Context(), cfg.Config, load.Bulk{}, targetClient, load.Put)
 		require.NoError(t, err)
 		var r *load.Measurement
 		// A busy machine may complete no operation within the short window.
 		for _, cfg.Duration = range []time.Duration{200 * time.Millisecond, 5 * time.Second} {
-			if r, err = load.Run(t.Context(), cfg, targetClient, nil); err != nil {
+			if r, err = load.Run(t.Context(), cfg, targetClient, load.Hooks{}); err != nil {
 				t.Fatalf("%+v: %v", tt, err)
 			}
 			if r.Operations > 0 {
@@ -144,7 +147,7 @@ func verifyReadBack(t *testing.T, targetClient driver.Client, r *load.Measuremen
 	require.NoError(t, err)
 	for i, revision := range r.AckedRevisions {
 		read := func() load.Result {
-			return s(t.Context(), &load.Op{Kind: load.Get, Key: r.Config.AppendKey(nil, i)})
+			return s(t.Context(), &load.Op{Kind: load.Get, Key: r.Plan.AppendKey(nil, i)})
 		}
 		got := read()
 		deadline := time.Now().Add(30 * time.Second)
@@ -152,7 +155,7 @@ func verifyReadBack(t *testing.T, targetClient driver.Client, r *load.Measuremen
 			time.Sleep(time.Millisecond)
 			got = read()
 		}
-		if got.Err != nil || !got.Found || got.ModRevision < revision || len(got.Value) != r.Config.ValueSize {
+		if got.Err != nil || !got.Found || got.ModRevision < revision || len(got.Value) != r.Plan.ValueSize {
 			t.Errorf("key %d: %+v, acknowledged at %d", i, got, revision)
 		}
 	}

@@ -22,7 +22,7 @@ func TestScan(t *testing.T) {
 	cfg := load.Config{Clients: 64, Keys: 1200, ValueSize: 8}
 	writer, err := builtin.Raftkv().NewClient(options.Unmeasured())
 	require.NoError(t, err)
-	err = load.WriteKeys(t.Context(), cfg, writer, load.Put)
+	err = load.WriteKeys(t.Context(), cfg, load.Bulk{}, writer, load.Put)
 	require.NoError(t, err)
 	require.NoError(t, writer.Close())
 

@@ -37,10 +37,11 @@ func BenchmarkCost(b *testing.B) {
 	defer func() { require.NoError(b, target.Close()) }()
 
 	c := New(nodes, budget)
-	cfg := load.Config{Clients: 64, Keys: 10_000, KeyDistribution: load.Uniform, ValueSize: 256, Requests: c.Requests()}
-	pool, err := load.NewPool(ctx, cfg, target)
+	cfg := load.Config{Clients: 64, Keys: 10_000, KeyDistribution: load.Uniform, ValueSize: 256}
+	pool, err := load.NewPool(ctx, load.Plan{Config: cfg}, target)
 	require.NoError(b, err)
 	defer pool.Close()
+	pool.Requests = c.Requests()
 	_, err = pool.RunSlice(ctx, 2*time.Second, 0)
 	require.NoError(b, err)
 

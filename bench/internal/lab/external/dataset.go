@@ -43,11 +43,11 @@ func (d *DataSet) Run(ctx context.Context, g generator.Generator, task *generato
 }
 
 // possibleKeys returns all keys that a load may have written.
-func possibleKeys(cfg *load.Config) *generator.WrittenKeys {
+func possibleKeys(plan *load.Plan) *generator.WrittenKeys {
 	// A delayed put is likely to outlast the deletion only of the keys that are deleted first.
 	const maxKeysInDoubt = 100_000
 	written := &generator.WrittenKeys{Acknowledged: true}
-	for key := range cfg.Keys + maxInserts(cfg, cfg.Warmup+cfg.Duration) {
+	for key := range plan.Keys + maxInserts(&plan.Config, plan.Warmup+plan.Duration) {
 		written.All.Add(key)
 		if key < maxKeysInDoubt {
 			written.InDoubt.Add(key)

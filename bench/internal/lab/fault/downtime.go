@@ -18,7 +18,7 @@ import (
 func MeasureDowntime(
 	measured *load.Measurement, events []results.Event, operationTypes []string,
 ) (r results.DowntimeResult, doubts results.Doubts) {
-	if measured.Config.MaxCompletions == 0 || measured.Operations == 0 {
+	if measured.Plan.MaxCompletions == 0 || measured.Operations == 0 {
 		return r, doubts
 	}
 	if len(measured.Completions) == 0 {
@@ -55,7 +55,7 @@ func MeasureDowntime(
 		doubts.CensoredMetrics = append(doubts.CensoredMetrics, results.MetricDowntime)
 	}
 	if isCensored && !measured.Interrupted { // an interrupted load does not wait for a recovery
-		doubts.Warnings.Add(warning.NotRecovered.New("timeout", measured.Config.RecoveryTimeout))
+		doubts.Warnings.Add(warning.NotRecovered.New("timeout", measured.Plan.RecoveryTimeout))
 	}
 	r.DowntimeNs = int64(longest.length)
 	r.DowntimeStartS = longest.start.Seconds()

@@ -38,7 +38,7 @@ func completion(class load.Class, sent, end time.Duration) load.Completion {
 func newMeasurement(completions []load.Completion) *load.Measurement {
 	slices.SortStableFunc(completions, func(a, b load.Completion) int { return cmp.Compare(a.End, b.End) })
 	return &load.Measurement{
-		Config:     load.Config{MaxCompletions: 1 << 20, RecoveryTimeout: 30 * time.Second},
+		Plan:       load.Plan{MaxCompletions: 1 << 20, RecoveryTimeout: 30 * time.Second},
 		Operations: uint64(len(completions)), Completions: completions,
 	}
 }

@@ -97,7 +97,7 @@ func (c *Client) drive(ctx context.Context, task Task, result *wireResult) error
 	if err != nil {
 		return err
 	}
-	go c.relayEndWindow(ctx, task.Load.EndWindow)
+	go c.relayEndWindow(ctx, task.EndWindow)
 	for {
 		resp, err := stream.Recv()
 		switch {

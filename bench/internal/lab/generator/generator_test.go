@@ -63,7 +63,10 @@ func newTask(t *testing.T, clients int, length time.Duration) *Task {
 	return &Task{
 		Kind:    Measure,
 		Options: driver.Options{Endpoints: clienttest.Start(t, 1).Addresses(), Node: node.DefaultConfig()},
-		Load:    load.Config{Clients: clients, Keys: 10, ValueSize: 8, Duration: length},
+		Load: load.Plan{
+			Config:   load.Config{Clients: clients, Keys: 10, ValueSize: 8},
+			Duration: length,
+		},
 	}
 }
 
@@ -92,7 +95,7 @@ func TestClientRunsTasks(t *testing.T) {
 	require.NotZero(t, seen, "no intervals were streamed")
 	accesses := measured.Histories[0].Accesses
 	got, err = r.Run(t.Context(), &Task{
-		Kind: ReadBack, Options: task.Options, Load: measured.Config, Keys: []int{0}, MinKeys: 1,
+		Kind: ReadBack, Options: task.Options, Load: measured.Plan, Keys: []int{0}, MinKeys: 1,
 	})
 	require.NoError(t, err)
 	require.Greater(t, got.Readings[0].Call, accesses[len(accesses)-1].Return)
@@ -113,7 +116,7 @@ func TestClientAnnouncesAnExtendedWindow(t *testing.T) {
 	got, err := connect(t, serve(t, serveBuiltIn)).Run(t.Context(), task)
 	require.NoError(t, err)
 	assert.Greater(t, announced, task.Load.Duration)
-	assert.Equal(t, announced, got.Load.Config.Duration)
+	assert.Equal(t, announced, got.Load.Plan.Duration)
 }
 
 // A private key is sent to a load generator only over loopback.
@@ -280,7 +283,7 @@ func TestRemoteClientsThink(t *testing.T) {
 	task.Load.ThinkTime = time.Hour
 	got, err := connect(t, serve(t, serveBuiltIn)).Run(t.Context(), task)
 	require.NoError(t, err)
-	assert.Equal(t, time.Hour, got.Load.Config.ThinkTime)
+	assert.Equal(t, time.Hour, got.Load.Plan.ThinkTime)
 	assert.Zero(t, got.Load.Operations)
 }
 
@@ -288,7 +291,7 @@ func TestClientEndsTheWindow(t *testing.T) {
 	r := connect(t, serve(t, serveBuiltIn))
 	task := newTask(t, 1, time.Minute)
 	end := make(chan struct{})
-	task.Load.EndWindow = end
+	task.EndWindow = end
 	task.OnInterval = func(iv load.Interval) {
 		if iv.BeginsWindow() {
 			close(end)

@@ -76,7 +76,7 @@ type server struct {
 	taskLock chan struct{}
 	// windowStart is the start of the most recent measurement window. It is guarded by taskLock.
 	windowStart time.Time
-	// endWindow closes the load.Config.EndWindow of the most recent task.
+	// endWindow closes the load.Hooks.EndWindow of the most recent task.
 	endWindow atomic.Pointer[func()]
 }
 
@@ -121,7 +121,7 @@ func (s *server) Drive(req *labv1.DriveRequest, stream grpc.ServerStreamingServe
 		return ctx.Err()
 	}
 	end := make(chan struct{})
-	task.Load.EndWindow = end
+	task.EndWindow = end
 	s.endWindow.Store(new(sync.OnceFunc(func() { close(end) })))
 	task.OnInterval = func(iv load.Interval) {
 		data, _ := json.Marshal(iv)

@@ -37,18 +37,25 @@ const (
 	ReadBack Kind = "read-back"
 	// Describe returns the Environment of a remote load generator. Task.Run does not support it.
 	Describe Kind = "describe"
-	// endWindow relays load.Config.EndWindow to the task that a remote load generator is running.
+	// endWindow relays load.Hooks.EndWindow to the task that a remote load generator is running.
 	endWindow Kind = "end-window"
 )
 
 // Task is a unit of work for a load generator. It is sent to a remote one as JSON.
 type Task struct {
+	// Hooks are those of Measure. Preload and Delete count their keys in Completed, and call OnInterval
+	// about once per second with the number of keys finished since the previous call. Only OnInterval
+	// and EndWindow work with a remote load generator.
+	load.Hooks `json:"-"`
+
 	// Kind selects what the task does.
 	Kind Kind
 	// Options describes how to connect to the target.
 	Options driver.Options
-	// Load describes the clients, keys and values.
-	Load load.Config
+	// Load describes the clients, keys and values. Preload, Delete and ReadBack use only its Config.
+	Load load.Plan
+	// Bulk paces Preload, Delete and ReadBack. Leave its Completed nil; see Hooks.
+	Bulk load.Bulk
 
 	// TimeLimit is the time after which WarmUp and ReadBack start no further operations.
 	TimeLimit time.Duration
@@ -64,10 +71,6 @@ type Task struct {
 
 	// RecordsKeys makes the task set Result.Written.
 	RecordsKeys bool
-
-	// OnInterval, if not nil, receives the intervals of Measure; see load.Run. Preload and Delete
-	// call it about once per second with the number of keys finished since the previous call.
-	OnInterval func(load.Interval) `json:"-"`
 
 	// Build identifies the program that sent the task. Client.Run sets it.
 	Build process.Build
@@ -96,7 +99,7 @@ func (t *Task) Run(ctx context.Context, tgt load.Target) (*Result, error) {
 		tgt = driver.ForPreload(tgt, t.Load.Keys)
 	}
 	if t.RecordsKeys {
-		recorder := &keyRecorder{target: tgt, load: &t.Load}
+		recorder := &keyRecorder{target: tgt, load: &t.Load.Config}
 		tgt = recorder
 		result.Written = &recorder.written // the load has ended by the time the caller reads them
 	}
@@ -104,21 +107,21 @@ func (t *Task) Run(ctx context.Context, tgt load.Target) (*Result, error) {
 	var err error
 	switch t.Kind {
 	case Measure:
-		result.Load, err = load.Run(ctx, t.Load, tgt, t.OnInterval)
+		result.Load, err = load.Run(ctx, t.Load, tgt, t.Hooks)
 	case WarmUp:
 		err = load.WarmUp(ctx, t.Load, tgt, t.Operations, t.TimeLimit)
 	case Preload:
-		cfg, stop := t.reportProgress()
+		bulk, stop := t.reportProgress()
 		defer stop()
-		if err = load.WriteKeys(ctx, cfg, tgt, load.Put); err != nil {
+		if err = load.WriteKeys(ctx, t.Load.Config, bulk, tgt, load.Put); err != nil {
 			err = fmt.Errorf("preload: %w", err)
 		}
 	case Delete:
-		cfg, stop := t.reportProgress()
+		bulk, stop := t.reportProgress()
 		defer stop()
-		err = load.WriteKeys(ctx, cfg, tgt, load.Delete)
+		err = load.WriteKeys(ctx, t.Load.Config, bulk, tgt, load.Delete)
 	case ReadBack:
-		result.Readings, err = load.ReadBack(ctx, t.Load, tgt, t.Keys, t.MinKeys, t.TimeLimit, t.Since)
+		result.Readings, err = load.ReadBack(ctx, t.Load.Config, t.Bulk, tgt, t.Keys, t.MinKeys, t.TimeLimit, t.Since)
 	default:
 		err = fmt.Errorf("task %q is not one of %s, %s, %s, %s", t.Kind, Measure, Preload, Delete, ReadBack)
 	}
@@ -126,15 +129,16 @@ func (t *Task) Run(ctx context.Context, tgt load.Target) (*Result, error) {
 }
 
 // reportProgress starts a goroutine that reports the number of finished keys to OnInterval once
-// per second. It returns the task's load configuration with the counter attached. OnInterval is not
+// per second. It returns the task's Bulk with the counter attached. OnInterval is not
 // called after stop has returned.
-func (t *Task) reportProgress() (cfg load.Config, stop func()) {
-	cfg = t.Load
+func (t *Task) reportProgress() (bulk load.Bulk, stop func()) {
+	bulk = t.Bulk
+	bulk.Completed = t.Completed
 	if t.OnInterval == nil {
-		return cfg, func() {}
+		return bulk, func() {}
 	}
-	if cfg.Completed == nil {
-		cfg.Completed = new(atomic.Int64)
+	if bulk.Completed == nil {
+		bulk.Completed = new(atomic.Int64)
 	}
 
 	stopped := make(chan struct{})
@@ -152,13 +156,13 @@ func (t *Task) reportProgress() (cfg load.Config, stop func()) {
 			case <-ticker.C:
 			}
 			elapsed := time.Since(start)
-			completed := cfg.Completed.Load()
+			completed := bulk.Completed.Load()
 			t.OnInterval(load.Interval{Offset: offset, Length: elapsed - offset, Operations: uint64(completed - reported)})
 			offset = elapsed
 			reported = completed
 		}
 	})
-	return cfg, func() {
+	return bulk, func() {
 		close(stopped)
 		reporter.Wait()
 	}

@@ -96,17 +96,14 @@ func record(t testing.TB, fault string, seed uint64) []load.History {
 		keys:     map[string]register{},
 		previous: map[string]register{},
 	}
-	cfg := load.Config{
-		Clients:         8,
-		ReadRatio:       0.5,
-		Keys:            16,
-		ValueSize:       8,
-		KeyDistribution: load.Uniform,
-		Seed:            seed,
-		Duration:        300 * time.Millisecond,
-		SampledKeys:     8,
+	cfg := load.Plan{
+		Config: load.Config{
+			Clients: 8, ReadRatio: 0.5, Keys: 16, ValueSize: 8, KeyDistribution: load.Uniform, Seed: seed,
+		},
+		Duration:    300 * time.Millisecond,
+		SampledKeys: 8,
 	}
-	r, err := load.Run(context.Background(), cfg, s, nil)
+	r, err := load.Run(context.Background(), cfg, s, load.Hooks{})
 	require.NoError(t, err)
 	return r.Histories
 }

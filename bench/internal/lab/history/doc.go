@@ -1,6 +1,6 @@
 // Package history checks recorded operation histories for linearizability, using Porcupine.
 //
-// load.Run records the histories of a sample of keys (see load.Config.SampledKeys). [Check] checks
+// load.Run records the histories of a sample of keys (see load.Plan.SampledKeys). [Check] checks
 // them, and [Visualize] renders a violation as HTML. Each key is checked separately, because
 // linearizability is a local property: a store is linearizable if and only if each of its keys is
 // (Herlihy and Wing, 1990).

@@ -34,7 +34,7 @@ func KeysToRead(measured *load.Measurement) (keys []int, minKeys int) {
 			others = append(others, key)
 		}
 	}
-	random := rand.New(rand.NewPCG(measured.Config.Seed, 0)) //nolint:gosec // the sample must be reproducible
+	random := rand.New(rand.NewPCG(measured.Plan.Seed, 0)) //nolint:gosec // the sample must be reproducible
 	random.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
 	return append(keys, others...), len(keys)
 }
@@ -50,7 +50,7 @@ func Readings(t *results.Trial, measured *load.Measurement, readings []load.Read
 			t.VerifiedKeys++
 		}
 		if reading.Revision < acked {
-			key := measured.Config.AppendKey(nil, reading.Key)
+			key := measured.Plan.AppendKey(nil, reading.Key)
 			lost = append(lost, fmt.Sprintf("key %s %s", key, describeLostWrite(reading, acked)))
 		}
 		if h := histories[reading.Key]; h != nil {
@@ -115,7 +115,7 @@ func Histories(t *results.Trial, dir *rundir.Dir, measured *load.Measurement, ti
 			save(name+".html", func(w io.Writer) error { return history.Visualize(w, h) })
 		}
 		violation := fmt.Sprintf("key %s: its %d operations are not linearizable (%s.json)",
-			measured.Config.AppendKey(nil, h.Key), len(h.Accesses), name)
+			measured.Plan.AppendKey(nil, h.Key), len(h.Accesses), name)
 		t.Violations = append(t.Violations, violation)
 		t.Downgrade(results.OutcomeInvalid, violation)
 	}

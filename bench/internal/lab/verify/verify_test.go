@@ -45,13 +45,13 @@ func (s *revisionSession) Do(_ context.Context, op *load.Op) load.Result {
 // newAckedMeasurement returns a measurement and a target with the same keys. Key i was acknowledged at
 // revision i+1; key 0 was never written.
 func newAckedMeasurement(keys int) (*load.Measurement, *revisionTarget) {
-	r := &load.Measurement{Config: load.Config{Clients: 2}, Start: time.Now()}
+	r := &load.Measurement{Plan: load.Plan{Config: load.Config{Clients: 2}}, Start: time.Now()}
 	k := &revisionTarget{revisions: map[string]uint64{}}
 	for i := range keys {
 		r.AckedRevisions = append(r.AckedRevisions, 0)
 		if i > 0 {
 			r.AckedRevisions[i] = uint64(i + 1)
-			k.revisions[string(r.Config.AppendKey(nil, i))] = uint64(i + 1)
+			k.revisions[string(r.Plan.AppendKey(nil, i))] = uint64(i + 1)
 		}
 	}
 	return r, k
@@ -61,7 +61,8 @@ func newAckedMeasurement(keys int) (*load.Measurement, *revisionTarget) {
 func readBack(t *testing.T, measured *load.Measurement, from load.Target, limit time.Duration) *results.Trial {
 	t.Helper()
 	keys, minKeys := KeysToRead(measured)
-	read, err := load.ReadBack(t.Context(), measured.Config, from, keys, minKeys, limit, measured.Start)
+	cfg := measured.Plan.Config
+	read, err := load.ReadBack(t.Context(), cfg, load.Bulk{}, from, keys, minKeys, limit, measured.Start)
 	require.NoError(t, err)
 	trial := &results.Trial{}
 	Readings(trial, measured, read)
@@ -120,7 +121,8 @@ func (f unreachableTarget) Open(context.Context, int) (load.Sender, error) {
 
 func TestReadBackFails(t *testing.T) {
 	r, k := newAckedMeasurement(10)
-	_, err := load.ReadBack(t.Context(), r.Config, unreachableTarget{k}, []int{1}, 0, time.Minute, r.Start)
+	cfg := r.Plan.Config
+	_, err := load.ReadBack(t.Context(), cfg, load.Bulk{}, unreachableTarget{k}, []int{1}, 0, time.Minute, r.Start)
 	assert.Error(t, err, "ReadBack must fail if no client can connect")
 }
 
