@@ -6,10 +6,12 @@ import (
 	"sync"
 	"time"
 
+	"raftlab/bench/internal/lab/activity"
 	"raftlab/bench/internal/lab/fault"
 	"raftlab/bench/internal/lab/generator"
 	"raftlab/bench/internal/lab/lag"
 	"raftlab/bench/internal/lab/profile"
+	"raftlab/bench/internal/lab/testbed"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/timer"
@@ -60,77 +62,52 @@ func (l *Lab) measureUntilInterrupt(ctx context.Context, t *trial) ([]results.Tr
 	return []results.Trial{t.result}, ctx.Err()
 }
 
-// measureWindow runs the load, injects the planned events, collects profiles if the job asks for
-// them, and evaluates the result.
+// wholeWindow is the state of a trial that is measured in one uninterrupted window.
+type wholeWindow struct {
+	t           *trial
+	task        *generator.Task
+	extraWarmup time.Duration // the part of the task's warm-up that shiftPhase has added
+	early       earlyEnd
+	counted     chan struct{} // closed when the load ends the window on its counts
+
+	profiler  *profile.Profiler  // nil unless the job asks for profiles
+	recorder  *activity.Recorder // may be nil
+	followers *lag.Monitor
+
+	start   time.Time      // zero during the warm-up
+	monitor sync.WaitGroup // runs monitorWindow from start on
+	// measured belongs to the monitor's goroutine until monitor.Wait has returned.
+	measured measurement
+}
+
+// measureWindow takes an open trial through its phases: it plans the load, prepares the profiler and
+// the samplers, runs the load from its warm-up to its drain, and evaluates the result. Alongside the
+// load, [wholeWindow.monitorWindow] goes through the phases of the window.
 func (t *trial) measureWindow(ctx context.Context) (err error) {
-	task := t.newTask(generator.Measure, t.loadPlan())
-	extraWarmup := t.shiftPhase(ctx, task.Load.Warmup)
-	task.Load.Warmup += extraWarmup
-	task.Interrupt = t.interrupt
-	task.Requests = t.bed.Capture.Requests()
-	early := earlyEnd{served: make(chan struct{}), reached: make(chan struct{})}
-	markServed := sync.OnceFunc(func() { close(early.served) })
-	task.EndWindow = early.reached
-	var profiler *profile.Profiler
+	w := t.planWindow(ctx)
 	if options := t.job.Profile; options != nil {
 		processes := profile.Processes{Servers: t.bed, Generator: t.generator.addr, Self: t.selfName()}
-		if profiler, err = profile.New(ctx, options, processes, t.config.Dir); err != nil {
+		if w.profiler, err = profile.New(ctx, options, processes, t.config.Dir); err != nil {
 			return err
 		}
-		defer func() { err = errors.Join(err, profiler.Close()) }()
-		profiler.Prepare(ctx)
+		defer func() { err = errors.Join(err, w.profiler.Close()) }()
+		w.profiler.Prepare(ctx)
 	}
 
-	recorder := t.newActivityRecorder()
-	followers := t.monitorLag(ctx, recorder)
-	var sampler sync.WaitGroup
-	defer sampler.Wait()
-	samplerCtx, stopSampler := context.WithCancel(ctx)
-	defer stopSampler()
-	sampler.Go(func() { followers.Run(samplerCtx) })
-
-	counted := make(chan struct{})
-	if counting := task.Load.Counting; counting != nil {
-		setbacks := t.newSetbackMonitor(ctx)
-		sampler.Go(func() { setbacks.run(samplerCtx) })
-		counting.Setbacks = setbacks.latest
-		counting.OnWindowEnd = func() { close(counted) }
-	}
+	var samplers sync.WaitGroup
+	defer samplers.Wait()
+	stopSamplers := w.startSamplers(ctx, &samplers)
+	defer stopSamplers()
 
 	monitorCtx, stopMonitor := context.WithCancel(ctx)
 	defer stopMonitor()
-	var monitor sync.WaitGroup
-	var m measurement
-	var windowStart time.Time
-	task.OnInterval = func(iv load.Interval) {
-		if iv.BeginsWindow() {
-			windowStart = time.Now()
-			plan := task.Load
-			plan.Duration = iv.Window
-			followers.BeginWindow()
-			t.hasWindow.Store(true)
-			if profiler != nil {
-				profiler.SetWindow(iv.Window)
-				profiler.Start(monitorCtx, either(monitorCtx, t.interrupt, early.reached))
-			}
-			monitor.Go(func() { m = t.monitorWindow(monitorCtx, windowStart, &plan, followers, counted, early) })
-		}
-		if !iv.Warmup && iv.Operations > 0 {
-			markServed()
-		}
-		t.report(iv)
-	}
-
 	alive, cancel := t.watch(ctx, t.variant.Settings.Events != nil)
 	defer cancel()
 	defer context.AfterFunc(alive, stopMonitor)() // after the window, it may still await a catch-up
-	result, err := t.run(alive, task)
-	t.bed.Capture.End()
-	if err != nil {
-		stopMonitor()
-	}
-	monitor.Wait()
-	stopSampler()
+
+	w.followIntervals(monitorCtx)
+	err = w.runLoad(alive, stopMonitor)
+	stopSamplers()
 	if ctx.Err() == nil && alive.Err() != nil { // a server has exited, or replication has stalled
 		t.fail(context.Cause(alive))
 		return nil
@@ -138,20 +115,158 @@ func (t *trial) measureWindow(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	return w.evaluate(ctx)
+}
 
-	m.load = result.Load
-	t.recordLengths(lengths{Warmup: m.load.Plan.Warmup - extraWarmup, Window: m.load.Plan.Duration})
+// planWindow prepares the task of the measured load.
+func (t *trial) planWindow(ctx context.Context) *wholeWindow {
+	w := &wholeWindow{
+		t:       t,
+		task:    t.newTask(generator.Measure, t.loadPlan()),
+		early:   earlyEnd{served: make(chan struct{}), reached: make(chan struct{})},
+		counted: make(chan struct{}),
+	}
+	w.extraWarmup = t.shiftPhase(ctx, w.task.Load.Warmup)
+	w.task.Load.Warmup += w.extraWarmup
+	w.task.Hooks = load.Hooks{Requests: t.bed.Capture.Requests(), Interrupt: t.interrupt, EndWindow: w.early.reached}
+	return w
+}
+
+// startSamplers begins to poll the lag of the followers and, for a counted load, the setbacks.
+func (w *wholeWindow) startSamplers(ctx context.Context, samplers *sync.WaitGroup) context.CancelFunc {
+	w.recorder = w.t.newActivityRecorder()
+	w.followers = w.t.monitorLag(ctx, w.recorder)
+	samplerCtx, stop := context.WithCancel(ctx)
+	samplers.Go(func() { w.followers.Run(samplerCtx) })
+
+	if counting := w.task.Load.Counting; counting != nil {
+		setbacks := w.t.newSetbackMonitor(ctx)
+		samplers.Go(func() { setbacks.run(samplerCtx) })
+		counting.Setbacks = setbacks.latest
+		counting.OnWindowEnd = func() { close(w.counted) }
+	}
+	return stop
+}
+
+// followIntervals makes the load report its progress, and begin the window after its warm-up.
+func (w *wholeWindow) followIntervals(ctx context.Context) {
+	markServed := sync.OnceFunc(func() { close(w.early.served) })
+	w.task.OnInterval = func(iv load.Interval) {
+		if iv.BeginsWindow() {
+			w.beginWindow(ctx, iv.Window)
+		}
+		if !iv.Warmup && iv.Operations > 0 {
+			markServed()
+		}
+		w.t.report(iv)
+	}
+}
+
+// runLoad returns when both the load and the monitor of its window have ended.
+func (w *wholeWindow) runLoad(ctx context.Context, stopMonitor func()) error {
+	result, err := w.t.run(ctx, w.task)
+	w.t.bed.Capture.End()
+	if err != nil {
+		stopMonitor()
+	}
+	w.monitor.Wait()
+	w.measured.load = result.Load
+	return err
+}
+
+// beginWindow starts the profiler and the monitor. It must not block, or the next interval is late.
+func (w *wholeWindow) beginWindow(ctx context.Context, length time.Duration) {
+	w.start = time.Now()
+	w.followers.BeginWindow()
+	w.t.hasWindow.Store(true)
+	if w.profiler != nil {
+		w.profiler.SetWindow(length)
+		w.profiler.Start(ctx, either(ctx, w.t.interrupt, w.early.reached))
+	}
+	w.monitor.Go(func() { w.monitorWindow(ctx, length) })
+}
+
+// monitorWindow samples all counters at both ends of the window and injects the planned events in
+// between. The events start after the first sample, which would otherwise block on a paused node.
+// The window ends after its length, on its counts, after a catch-up, or at an interrupt.
+func (w *wholeWindow) monitorWindow(ctx context.Context, length time.Duration) {
+	end := w.start.Add(length)
+	window, cancelWindow := context.WithDeadline(ctx, end)
+	defer cancelWindow()
+	recovery, cancelRecovery := context.WithDeadline(ctx, end.Add(w.task.Load.RecoveryTimeout))
+	defer cancelRecovery()
+
+	busyBefore := w.sampleStart(ctx)
+	if len(w.t.variant.Settings.Events) > 0 {
+		w.startEvents(window, recovery)
+		defer w.measured.events.Wait()
+	}
+	if w.t.planner.endsAtCatchUp(w.t.batch, w.t.job) {
+		go w.early.await(window, w.measured.events)
+	}
+
+	select {
+	case <-window.Done():
+	case <-w.counted:
+	case <-w.early.reached:
+	case <-w.t.interrupt:
+		cancelWindow()
+		cancelRecovery()
+	}
+	if ctx.Err() == nil {
+		w.sampleEnd(ctx, busyBefore)
+	}
+}
+
+// sampleStart takes the first sample, and returns the busy times that sampleEnd subtracts.
+func (w *wholeWindow) sampleStart(ctx context.Context) testbed.BusyTimes {
+	t := w.t
+	t.bed.Capture.Begin(ctx, w.start, t.recordingOffset()) // before the sample, which would count its allocation
+	var first sync.WaitGroup
+	first.Go(func() { t.bed.RPCs.Begin(ctx) })
+	w.measured = measurement{before: t.sample(ctx), followers: w.followers}
+	busy := t.bed.BusyTimes(ctx)
+	first.Wait()
+	return busy
+}
+
+// startEvents injects the planned events in the background.
+func (w *wholeWindow) startEvents(window, recovery context.Context) {
+	t := w.t
+	var meter fault.Meter
+	if t.job.Focus != results.FocusLoad {
+		meter = t.meterCatchUp
+	}
+	w.measured.events = fault.Start(window, recovery, w.start, t.bed, w.followers, meter, &t.variant.Settings)
+}
+
+// sampleEnd takes the last sample.
+func (w *wholeWindow) sampleEnd(ctx context.Context, busyBefore testbed.BusyTimes) {
+	t := w.t
+	var last sync.WaitGroup
+	last.Go(func() { w.followers.EndLoad(ctx) })
+	last.Go(func() { w.measured.busy.Add(busyBefore, t.bed.BusyTimes(ctx)) })
+	last.Go(func() { t.bed.RPCs.End(ctx) })
+	w.measured.after = t.sample(ctx)
+	last.Wait()
+}
+
+// evaluate turns what was measured into the trial's result, and decides its outcome.
+func (w *wholeWindow) evaluate(ctx context.Context) error {
+	t := w.t
+	m := &w.measured
+	t.recordLengths(lengths{Warmup: m.load.Plan.Warmup - w.extraWarmup, Window: m.load.Plan.Duration})
 	t.loadTime += m.load.Plan.Warmup + m.load.Window()
-	t.evaluate(&m)
+	t.evaluate(m)
 	t.recordUtilization(m.after.At.Sub(m.before.At), &m.busy)
-	if recorder != nil {
-		spans := recorder.Finish(ctx, t.bed.Nodes.Nodes(), windowStart, m.load.Window())
+	if w.recorder != nil {
+		spans := w.recorder.Finish(ctx, t.bed.Nodes.Nodes(), w.start, m.load.Window())
 		t.result.ActivityResult = results.NewActivityResult(spans, m.load.Completions)
 	}
-	if profiler != nil {
-		profiler.Finish(ctx, &t.result)
+	if w.profiler != nil {
+		w.profiler.Finish(ctx, &t.result)
 	}
-	return t.decideOutcome(ctx, &m)
+	return t.decideOutcome(ctx, m)
 }
 
 // either returns a channel that is closed when a or b is, unless ctx is done first.
@@ -167,54 +282,4 @@ func either(ctx context.Context, a, b <-chan struct{}) <-chan struct{} {
 		close(closed)
 	}()
 	return closed
-}
-
-// monitorWindow samples all counters at both ends of the window and injects the planned events in
-// between. The events start after the first sample, which would otherwise block on a paused node.
-// The window ends after plan.Duration, when counted is closed, or after a catch-up.
-func (t *trial) monitorWindow(
-	ctx context.Context, start time.Time, plan *load.Plan, followers *lag.Monitor,
-	counted <-chan struct{}, early earlyEnd,
-) measurement {
-	end := start.Add(plan.Duration)
-	window, cancelWindow := context.WithDeadline(ctx, end)
-	defer cancelWindow()
-	recovery, cancelRecovery := context.WithDeadline(ctx, end.Add(plan.RecoveryTimeout))
-	defer cancelRecovery()
-	t.bed.Capture.Begin(ctx, start, t.recordingOffset()) // before the sample, which would count its allocation
-	var first sync.WaitGroup
-	first.Go(func() { t.bed.RPCs.Begin(ctx) })
-	m := measurement{before: t.sample(ctx), followers: followers}
-	busyBefore := t.bed.BusyTimes(ctx)
-	first.Wait()
-
-	if s := &t.variant.Settings; len(s.Events) > 0 {
-		var meter fault.Meter
-		if t.job.Focus != results.FocusLoad {
-			meter = t.meterCatchUp
-		}
-		m.events = fault.Start(window, recovery, start, t.bed, followers, meter, s)
-		defer m.events.Wait()
-	}
-	if t.planner.endsAtCatchUp(t.batch, t.job) {
-		go early.await(window, m.events)
-	}
-
-	select {
-	case <-window.Done():
-	case <-counted:
-	case <-early.reached:
-	case <-t.interrupt:
-		cancelWindow()
-		cancelRecovery()
-	}
-	if ctx.Err() == nil {
-		var last sync.WaitGroup
-		last.Go(func() { followers.EndLoad(ctx) })
-		last.Go(func() { m.busy.Add(busyBefore, t.bed.BusyTimes(ctx)) })
-		last.Go(func() { t.bed.RPCs.End(ctx) })
-		m.after = t.sample(ctx)
-		last.Wait()
-	}
-	return m
 }
