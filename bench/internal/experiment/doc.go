@@ -10,4 +10,38 @@
 // overrides.
 //
 // [Settings.Driver] leads from each variant to the driver that runs it.
+//
+// # From a file to an experiment
+//
+// experiment.go defines the [Experiment], and measure.go its lengths and repetitions. load.go finds
+// its text, which parse.go decodes, and plain.go turns it into a plain load. override.go applies the
+// command line, and origin.go remembers who chose each value. A preset is a named set of values:
+// presetfile.go and presetoptions.go read one, and preset.go applies it.
+//
+// # The settings of a variant
+//
+// settings.go defines [Settings], which gets and sets each value by its name. pernode.go adds the
+// values of single nodes, and targets.go the settings of other stores. requirements.go says when a
+// setting has an effect. units.go keeps the unit that the user gave, and suggest.go words the error
+// for an unknown name.
+//
+// # From an experiment to a matrix
+//
+// Start reading at [Expand] in matrix.go. Each combination of the axes is a candidate, which goes
+// through these steps:
+//
+//  1. It gets the values that the user left open: from a YCSB workload (workload.go), for simulated
+//     hardware (hardware.go), and to suit its value size and its rate (sizing.go).
+//  2. It is skipped if it cannot work (feasibility.go). footprint.go estimates the memory that it
+//     needs, and links.go what its network allows.
+//  3. The matrix as a whole is rejected if it would not measure what was asked for. The checks
+//     concern simulations (simulated.go), other stores (otherstores.go, subject.go), settings without
+//     an effect (unused.go), values that would be lost (given.go) and the baseline (baseline.go).
+//     tinylimit.go only warns.
+//  4. design.go asks package design which variants are compared with each other.
+//
+// # Using a matrix
+//
+// changes.go derives the variants that --explain tries, and evidence.go relates settings to the
+// counters that show their effect. excerpt.go packs one variant for another process.
 package experiment
