@@ -138,16 +138,16 @@ func asGenerator(ctx context.Context, fn func(context.Context)) {
 // process, because the load generator must not be the bottleneck.
 func configureRuntime(jobs []Job) (restore func()) {
 	s := &jobs[0].Variant.Settings
-	plan := s.Node
+	cfg := s.Node
 	if s.InProcess() {
-		return plan.ConfigureRuntime()
+		return cfg.ConfigureRuntime()
 	}
 
-	plan.MemoryLimit = 0
-	plan.GOMAXPROCS = 0
-	plan.GOGC = 0
+	cfg.MemoryLimit = 0
+	cfg.GOMAXPROCS = 0
+	cfg.GOGC = 0
 	restoreProcs := generator.RaiseGOMAXPROCS(s.Load.Rate) // an open loop is the only job of its batch
-	restoreSettings := plan.ConfigureRuntime()
+	restoreSettings := cfg.ConfigureRuntime()
 	return func() {
 		restoreSettings()
 		restoreProcs()
