@@ -139,6 +139,12 @@ func TestImportsFollowThePackageComments(t *testing.T) {
 		known = append(append(known, fields[0]), indirect[fields[0]]...)
 	}
 
+	for pkg := range direct {
+		if matches([]string{"analysis/..."}, pkg) && !matches([]string{"analysis/answer/...", "analysis/judge"}, pkg) {
+			assert.Contains(t, estimators, pkg, "the claims about the estimators would miss a package")
+		}
+	}
+
 	for _, c := range importClaims {
 		for _, pattern := range slices.Concat(c.packages, c.forbidden) {
 			exists := slices.ContainsFunc(known, func(pkg string) bool { return matches([]string{pattern}, pkg) })
