@@ -243,6 +243,9 @@ func TestDocumentedNamesExist(t *testing.T) {
 	isSetting := make(map[string]bool)
 	for _, s := range slices.Concat(settings.All(), nodeSettings) {
 		isSetting[s.Name] = true
+		for _, value := range s.Values { // such as early-apply, which looks like a name
+			isSetting[value] = true
+		}
 	}
 	isMetric := make(map[string]bool)
 	for name := range node.MetricNames() {
