@@ -25,10 +25,10 @@ func checkFailedEvents(
 			continue
 		}
 		for _, e := range t.Events {
-			switch action {
-			case e.Action:
+			if e.Action == action {
 				total++
-			case e.FailedAction:
+			}
+			if e.FailedAction == action {
 				failed++
 			}
 		}

@@ -45,13 +45,13 @@ func onFollowers(action eventscript.Action, at, duration string) string {
 // checkImpact checks the impact of a fault after any shorter ones have ended, and that none remains at its end.
 func checkImpact(t *testing.T, action eventscript.Action, shorter ...eventscript.Action) {
 	t.Helper()
-	script := onFollowers(action, "0s", "400ms")
+	steps := []string{onFollowers(action, "0s", "400ms")}
 	causesCatchUp := action.CausesCatchUp()
 	for _, other := range shorter {
-		script += "; " + onFollowers(other, "10ms", "10ms")
+		steps = append(steps, onFollowers(other, "10ms", "10ms"))
 		causesCatchUp = causesCatchUp || other.CausesCatchUp()
 	}
-	simulate(t, script, func(t *testing.T, s simulation) {
+	simulate(t, strings.Join(steps, "; "), func(t *testing.T, s simulation) {
 		put := func() (time.Duration, error) {
 			ctx, cancel := context.WithTimeout(t.Context(), 250*time.Millisecond)
 			defer cancel()
