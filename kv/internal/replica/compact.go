@@ -30,6 +30,9 @@ func (c *core) logBytes() uint64 {
 // follower receives faster than clients write, they write less than that during the transfer, and its
 // backlog shrinks from then on. Otherwise, no amount of log would help it.
 func (c *core) hardLimit() uint64 {
+	if c.cfg.CompactsUnconditionally {
+		return c.cfg.LogSize
+	}
 	var largest uint64
 	for _, t := range c.snapshots.transfers {
 		largest = max(largest, t.size)
@@ -46,6 +49,12 @@ func (c *core) maybeCompact() {
 	}
 	count := c.applied - first + 1
 	size := c.logBytes()
+	if c.cfg.CompactsUnconditionally {
+		// Only the share of the applied entries counts. Otherwise large writes in flight would displace
+		// them all, and a follower that is one append behind would need a snapshot.
+		last, _ := c.log.LastIndex()
+		size = size / (last + 1 - first) * count
+	}
 	tooManyEntries := count > c.cfg.LogEntries+c.cfg.LogEntries/4 // the slack amortizes compactions
 	tooLarge := size > c.cfg.LogSize
 	if !tooManyEntries && !tooLarge {
@@ -57,7 +66,10 @@ func (c *core) maybeCompact() {
 		retain = min(retain, count-count/4-1)
 	}
 	target := c.applied - retain
-	index := min(target, c.maxCompactIndex(0))
+	index := target
+	if !c.cfg.CompactsUnconditionally {
+		index = min(target, c.maxCompactIndex(0))
+	}
 	compacted := c.compact(index, problemLogCompacted)
 	// Give up the slowest follower first, because the others may still catch up.
 	for index < target && c.logBytes() > c.hardLimit() {

@@ -68,6 +68,9 @@ type Config struct {
 	// LogSize is the size above which the in-memory log is compacted. It is a soft limit; see
 	// core.maybeCompact. It also limits how far the log can be ahead of the WAL; see earlyApply.
 	LogSize uint64
+	// CompactsUnconditionally limits the applied entries to LogEntries and LogSize even if a follower
+	// still needs them, or is receiving the snapshot that they follow.
+	CompactsUnconditionally bool
 	// SnapshotResumeWindow is how long a failed snapshot transfer can be resumed. The log retains
 	// the entries after a snapshot for that long if its recipient falls silent before it has caught up.
 	SnapshotResumeWindow time.Duration

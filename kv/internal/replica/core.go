@@ -32,7 +32,8 @@ type core struct {
 	//
 	// Invariant: a compaction discards an entry that a live follower needs (see maxCompactIndexFor) only
 	// if the log exceeds hardLimit, or in AbandonRecoveries. Otherwise a follower that joins under a
-	// steady stream of small writes would need one snapshot after another.
+	// steady stream of small writes would need one snapshot after another, as it can with
+	// Config.CompactsUnconditionally, which gives up this invariant alone.
 	//
 	// The log can exceed hardLimit, because the first invariant takes precedence and because
 	// maybeCompact shrinks the log in steps.

@@ -49,7 +49,8 @@ func randomSeeds() []uint64 {
 // step. Messages are reordered, duplicated and dropped, and ticks, appends and applies are delayed.
 // Meanwhile clients write and read, the membership changes, leadership moves, and nodes crash. At
 // the end the network is healed, and all nodes must converge on a state that contains every
-// acknowledged write. In half of the runs, the larger writes are cut into chunks.
+// acknowledged write. In half of the runs, the larger writes are cut into chunks. In a third, the
+// log is compacted regardless of followers.
 //
 // Each subtest is named after its seed.
 func TestRandomCluster(t *testing.T) {
@@ -61,6 +62,7 @@ func TestRandomCluster(t *testing.T) {
 			env := newTestCluster(t, 4, 5, seed)
 			for _, n := range env.nodes {
 				n.setBatching(env.randomBatching())
+				n.core.cfg.CompactsUnconditionally = seed%3 == 0
 				if seed%4 < 2 {
 					n.core.cfg.ChunkSize = 20 + env.rng.IntN(60)
 				}

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -57,6 +58,52 @@ func TestBacklogAfterASnapshotIsReleased(t *testing.T) {
 			assert.NotEqual(t, index, c.lead.core.snapshots.transfers[3].index)
 		})
 	}
+}
+
+func TestUnconditionalCompactionDisregardsFollowers(t *testing.T) {
+	const writes = 15 // which exceed each of the limits, but not the usual hard limit
+	for name, limit := range map[string]func(*Config){
+		"entries": func(c *Config) { c.LogEntries = 8 },
+		"size":    func(c *Config) { c.LogEntries, c.LogSize = 1000, 1500 },
+	} {
+		for _, isUnconditional := range []bool{false, true} {
+			for _, hasTransfer := range []bool{false, true} {
+				t.Run(fmt.Sprintf("%s,unconditional=%t,transfer=%t", name, isUnconditional, hasTransfer), func(t *testing.T) {
+					c := newSlowCluster(t, 3, 3)
+					leader := c.lead.core
+					isAbandoned := false
+					c.lead.cfg.AbandonSnapshot = func(uint64) { isAbandoned = true }
+					if hasTransfer {
+						c.startTransfers()
+					}
+					needed := leader.applied + 1
+					limit(&leader.cfg)
+					leader.cfg.CompactsUnconditionally = isUnconditional
+					c.run(writes, 1)
+					assert.Equal(t, isUnconditional, c.lead.compactedIndex() >= needed)
+					assert.Equal(t, isUnconditional, leader.compactedPast[3] == problemLogCompacted)
+					if hasTransfer {
+						assert.Equal(t, isUnconditional, isAbandoned)
+					}
+				})
+			}
+		}
+	}
+}
+
+func TestUnconditionalCompactionDisregardsWritesInFlight(t *testing.T) {
+	c := newSlowCluster(t, 3)
+	leader := c.lead.core
+	leader.cfg.CompactsUnconditionally = true
+	c.run(5, 1)
+	leader.cfg.LogSize = 2 * leader.logBytes()
+	compacted := c.lead.compactedIndex()
+
+	c.slow = []uint64{2, 3}
+	c.run(40, 1)
+	require.Greater(t, leader.logBytes(), leader.cfg.LogSize)
+	leader.maybeCompact()
+	assert.Equal(t, compacted, c.lead.compactedIndex())
 }
 
 // The second transfer starts right after the first, and outlives it.
