@@ -110,6 +110,7 @@ func TestSettingsReachTheirComponents(t *testing.T) {
 		{"snapshot-threshold-size=7KiB", "raft", "SnapshotThreshold:7168"},
 		{"log-retention=7KiB", "raft", "LogSize:7168"},
 		{"log-retention=1GiB", "raft", "LogEntries:160000 "},
+		{"log-compaction=unconditional", "raft", "CompactsUnconditionally:true"},
 		{"admission-bytes=7KiB", "raft", "AdmissionBytes:7168"},
 		{"grpc-window=70KiB", "transport", "GRPCWindow:71680"},
 		{"grpc-window=70KiB", "clients", "initialWindowSize:71680"},

@@ -183,7 +183,7 @@ func (v *Variant) mayExercise(s setting.Setting, fields Fields, counters map[str
 	switch evidence := results.EvidenceOf(s.Evidence[0]); {
 	case hasCounted(s, counters):
 		return true
-	case evidence.NeedsWrites && !load.Writes():
+	case evidence.IsRequired, evidence.NeedsWrites && !load.Writes():
 		return false
 	case s.Evidence[0] == results.CounterCompressionSaved:
 		return v.Settings.isOn(s.Name) || v.Settings.isOn("value-compressibility")

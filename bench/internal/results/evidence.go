@@ -9,6 +9,8 @@ type Evidence struct {
 	SizeSetting string
 	// NeedsWrites reports that the load has to write, before anything else can make a difference.
 	NeedsWrites bool
+	// IsRequired reports that no strategy can help a load that leaves the counter at zero.
+	IsRequired bool
 }
 
 // CounterCompressionSaved is the key in Trial.Counters of the bytes by which compression has reduced
@@ -53,6 +55,7 @@ var evidenceByCounter = map[string]Evidence{
 	"admission_size_reached":      {Observed: "no request was rejected", NeedsWrites: true},
 	"log_retention_reached":       {Observed: "the log never reached the limit", NeedsWrites: true},
 	CounterSnapshotsSaved:         {Observed: "no snapshot was saved", NeedsWrites: true},
+	CounterSnapshotsTaken:         {Observed: "no follower needed a snapshot", IsRequired: true},
 	"appends_blocking_lane":       {Observed: "no append was large enough to hold up a heartbeat", NeedsWrites: true},
 	"client_requests_near_limit":  {Observed: "every request was within the limit"},
 	"client_calls_beyond_workers": {Observed: "every RPC found an idle worker"},

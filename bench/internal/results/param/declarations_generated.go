@@ -69,6 +69,7 @@ var declarations = []declaration{
 	{name: "sync", role: "guarantee"},
 	{name: "raft-loop", role: "design"},
 	{name: "log-retention", role: "tuning"},
+	{name: "log-compaction", role: "design"},
 	{name: "snapshot-threshold-size", role: "tuning"},
 	{name: "snapshot-rate", role: "tuning", limit: []string{"snapshot_rate_reached"}},
 	{name: "grpc-window", role: "tuning", limit: []string{"grpc_window_reached"}, mapsTo: "StaticStreamWindowSize"},
