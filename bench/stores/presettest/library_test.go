@@ -7,6 +7,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -54,10 +55,11 @@ type slowLog struct {
 	*raft.InmemStore
 
 	fsyncs *shaper.LogNormal
+	stall  atomic.Int64 // the time that the next write takes in addition
 }
 
 func (l *slowLog) StoreLogs(entries []*raft.Log) error {
-	time.Sleep(l.fsyncs.Draw())
+	time.Sleep(l.fsyncs.Draw() + time.Duration(l.stall.Swap(0)))
 	return l.InmemStore.StoreLogs(entries)
 }
 
@@ -80,6 +82,9 @@ func startNode(t *testing.T, s scenario, network *simnet.Network, host string, l
 	config.LocalID = raft.ServerID(host)
 	config.Logger = hclog.NewNullLogger()
 	config.MaxAppendEntries = cmp.Or(s.entries, config.MaxAppendEntries)
+	config.HeartbeatTimeout = cmp.Or(s.timeout, config.HeartbeatTimeout)
+	config.ElectionTimeout = cmp.Or(s.timeout, config.ElectionTimeout)
+	config.LeaderLeaseTimeout = cmp.Or(s.lease, config.LeaderLeaseTimeout)
 	config.SnapshotInterval = time.Hour
 	node, err := raft.NewRaft(config, discardingFSM{}, log, log, raft.NewDiscardSnapshotStore(), transport)
 	require.NoError(t, err)
@@ -92,13 +97,20 @@ func startNode(t *testing.T, s scenario, network *simnet.Network, host string, l
 	return node
 }
 
-// startCluster starts three nodes of the library, and returns the leader.
-func startCluster(t *testing.T, s scenario) *raft.Raft {
+// cluster is three nodes of the library, of which the one on the first host leads.
+type cluster struct {
+	leader  *raft.Raft
+	logs    []*slowLog // in the order of hosts
+	network *simnet.Network
+}
+
+func startCluster(t *testing.T, s scenario) cluster {
 	t.Helper()
 	// The clock stops when the test ends, and the goroutines of closed connections need it to exit.
 	t.Cleanup(func() { time.Sleep(time.Minute) })
 	network := simnet.New(1)
 	var nodes []*raft.Raft
+	var logs []*slowLog
 	var members raft.Configuration
 	for i, host := range hosts {
 		mean := s.fsync
@@ -107,6 +119,7 @@ func startCluster(t *testing.T, s scenario) *raft.Raft {
 		}
 		fsyncs := shaper.NewLogNormal(mean, s.fsyncP99, s.seed, uint64(i)+1)
 		log := &slowLog{InmemStore: raft.NewInmemStore(), fsyncs: fsyncs}
+		logs = append(logs, log)
 		nodes = append(nodes, startNode(t, s, network, host, log))
 		members.Servers = append(members.Servers, raft.Server{ID: raft.ServerID(host), Address: addressOf(host)})
 	}
@@ -116,7 +129,7 @@ func startCluster(t *testing.T, s scenario) *raft.Raft {
 	require.NoError(t, leader.BootstrapCluster(members).Error())
 	time.Sleep(10 * time.Second)
 	require.Equal(t, raft.Leader, leader.State())
-	return leader
+	return cluster{leader: leader, logs: logs, network: network}
 }
 
 // loadCluster returns the latencies of the writes that completed within the scenario's window.
@@ -159,7 +172,7 @@ func measureLibrary(t *testing.T, s scenario) measurement {
 	t.Helper()
 	var latencies []time.Duration
 	synctest.Test(t, func(t *testing.T) {
-		latencies = loadCluster(t, s, startCluster(t, s))
+		latencies = loadCluster(t, s, startCluster(t, s).leader)
 		// The cluster comes to rest before it is shut down.
 		time.Sleep(5 * time.Second)
 	})

@@ -42,6 +42,9 @@ type scenario struct {
 	// each keep their own default.
 	entries, inflight int
 	warmup, duration  time.Duration
+	// These are the library's HeartbeatTimeout and ElectionTimeout, and its LeaderLeaseTimeout, or 0 for
+	// their defaults. The preset has no equivalent.
+	timeout, lease time.Duration
 }
 
 // flags returns the flags of raftbench for the cluster and the load.
