@@ -54,8 +54,7 @@ func (m *Matrix) Changes(counters map[string]uint64) []Change {
 	options := results.OptionsOf(m.experiment.Presets)
 	var changes []Change
 	add := func(role setting.Role, fields Fields, relaxes bool) {
-		isChoice := role == setting.RoleTuning || role == setting.RoleGuarantee
-		if isChoice && !options.Allows(fields.Map(), v.Config) {
+		if role == setting.RoleTuning && !options.Allows(fields.Map(), v.Config) {
 			role = setting.RoleDesign
 		}
 		isSame := func(c Change) bool { return maps.Equal(c.Fields.Map(), fields.Map()) } // one option, several settings
@@ -72,7 +71,10 @@ func (m *Matrix) Changes(counters map[string]uint64) []Change {
 		case s.Role == setting.RoleHardware:
 			add(s.Role, v.relaxed(s.Name, hardwareFactor), true)
 		case s.Name == param.ElectionTicks.Name && v.HasNeedlessElection(counters):
-			add(s.Role, v.relaxedOption(options, s.Name, limitFactor), false)
+			// Without an option, it is not tried as a design either: the software may hold no such election.
+			if fields := v.relaxedOption(options, s.Name, limitFactor); options.Allows(fields.Map(), v.Config) {
+				add(s.Role, fields, false)
+			}
 		case s.Role != setting.RoleTuning && s.Role != setting.RoleDesign:
 		case len(s.Values) > 0:
 			for _, value := range s.ValuesFromDefault() { // of those that measure alike, the first is recommended

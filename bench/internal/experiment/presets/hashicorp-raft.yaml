@@ -32,17 +32,16 @@ failure-detector: timeout
 
 recovery: >-
   Recovery is raftkv's, whereas hashicorp/raft backs off for up to 10 s after failed appends, and
-  compacts its log regardless of followers, so a real catch-up can take much longer.
+  compacts its log regardless of followers, so a real catch-up can take much longer. In the library,
+  a stalled disk causes no election, and a partitioned leader steps down after LeaderLeaseTimeout.
 
 # What --explain may recommend: the options in config.go and net_transport.go, the kernel's buffers, and
-# what a transport of your own can do.
+# what a transport of your own can do. The timeouts are missing because the elections are raftkv's.
 options:
   - {name: MaxAppendEntries, settings: [append-count, batch-count], min: 1, max: 1024}
   - {name: MaxRPCsInFlight, settings: [inflight-messages], min: 1}
   - {name: TrailingLogs, settings: [log-retention], unit: entries}
   - {name: SnapshotThreshold, settings: [snapshot-threshold-size], unit: entries}
-  # The first must not exceed the second, and both are 1s by default.
-  - {name: HeartbeatTimeout/ElectionTimeout, settings: [election-ticks], unit: ms, min: 5}
   - {name: tcp_wmem/tcp_rmem, settings: [tcp-buffer], unit: B}
   - in: your transport
     settings: [chunking, chunk-size, max-message-size, peer-transport, lanes, codec, compression,

@@ -159,10 +159,16 @@ func TestAdviceCanBeFollowed(t *testing.T) {
 			next: "--election-ticks 40",
 		},
 		"an election beside an option that helps": {
-			system: system{flags: "preset=hashicorp-raft " + stall, calms: "election-ticks=40", gains: gains{"lanes=shared": 2}},
+			system: system{flags: "preset=openraft-0.9 " + stall, calms: "election-ticks=40", gains: gains{"lanes=shared": 2}},
 			want: "Use lanes=shared in your transport. It raises throughput 2.0x. To avoid the election, " +
-				"raise HeartbeatTimeout/ElectionTimeout from 1000 to 4000 ms. That slows a real failover.",
-			rows: []string{"settings lanes=shared", "timeout HeartbeatTimeout/ElectionTimeout=4000 ms"},
+				"raise election_timeout_min from 1000 to 4000 ms. That slows a real failover.",
+			rows: []string{"settings lanes=shared", "timeout election_timeout_min=4000 ms"},
+		},
+		"an election that the library would not hold": {
+			system: system{
+				flags: "preset=hashicorp-raft " + stall, calms: "election-ticks=40", gains: gains{"election-ticks=40": 2},
+			},
+			want: "No option was shown to help.",
 		},
 		"an election that makes the load fail": {
 			system: system{flags: "preset=etcd " + stall, calms: "election-ticks=40", cures: "election-ticks=40"},
@@ -198,6 +204,13 @@ func TestLongerTimeoutIsTriedOnlyAfterNeedlessElection(t *testing.T) {
 			isTried = isTried || c.Name() == "election-ticks"
 		}
 		assert.Equal(t, want, isTried, events)
+	}
+}
+
+func TestTimeoutIsLeftAloneWithoutAnOptionForIt(t *testing.T) {
+	m := runnerFor(t, "preset=hashicorp-raft election-ticks=3 tick=20ms").Matrix
+	for _, c := range slices.Concat(m.Reversals(), m.Changes(map[string]uint64{"elections_won": 1})) {
+		assert.NotContains(t, []string{"election-ticks", "tick"}, c.Name())
 	}
 }
 
