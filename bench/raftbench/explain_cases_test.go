@@ -54,6 +54,12 @@ func TestExplainNamesTheKnownRemedy(t *testing.T) {
 				"-d 3s --keys 10",
 			want: `Lower MaxRPCsInFlight from 128 to 2\.`,
 		},
+		"endless snapshots": {
+			flags: "--preset hashicorp-raft --link-bandwidth 200kB/s --value-size 10kB --keys 30 --rate 5 " +
+				"--log-retention 30kB --warmup 100ms",
+			events: "reconnect at 100ms",
+			want:   `=> [^.]*(Raise|works with) TrailingLogs`,
+		},
 		"a stalling disk": {
 			flags:  "--preset etcd --preset one-data-center --disk-delay 4500us --rate 50 --keys 10 -d 5s --warmup 100ms",
 			events: "stall-disk leader at 1s for 2s",

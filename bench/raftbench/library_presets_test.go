@@ -70,6 +70,19 @@ func TestHashicorpPresetCountsEntries(t *testing.T) {
 	}
 }
 
+// A snapshot takes 1.5 s, and 30 kB of log last for 0.5 s.
+func TestSnapshotsNeverEndWithHashicorpPreset(t *testing.T) {
+	testutil.SkipIfShort(t)
+	const load = "run --topology simulated --cores 0 --seed 1 --preset hashicorp-raft --link-bandwidth 200kB/s " +
+		"--value-size 10kB --keys 30 --rate 5 --log-retention 30kB --warmup 100ms -d 4s"
+	for flags, isEndless := range map[string]bool{"": true, "--log-compaction deferred": false} {
+		args := append(strings.Fields(load+" "+flags), "--events", "reconnect at 100ms", "--out", newRunPath(t))
+		code, stdout, stderr := raftbench(t.Context(), args...)
+		assert.Equal(t, isEndless, code != 0, stderr)
+		assert.Equal(t, isEndless, strings.Contains(unwrap(stdout), "snapshots in a row"), stdout)
+	}
+}
+
 // The preset sets chunk-size for its snapshots alone, so the reason for skipping it must mention them.
 func TestOpenRaftPresetSaysWhenItsChunkSizeApplies(t *testing.T) {
 	_, _, err := expandWith(t, "", "--topology simulated --preset openraft-0.9 --chunk-size 1MiB")

@@ -11,7 +11,8 @@
 #   backlog more slowly.
 # - The library has no limits in bytes. raftkv keeps its batch-size, append-size, inflight-bytes and
 #   chunking, which matter only for large values.
-# - The timers, the snapshots and the retention of the log are raftkv's.
+# - The timers and the snapshots are raftkv's. So is log-retention, which keeps fewer entries than
+#   TrailingLogs (10,240) if values exceed 6 KiB.
 
 storage: wal
 # In raft.go, dispatchLogs waits for StoreLogs before it notifies the replication, and a follower's
@@ -29,11 +30,14 @@ batch-count: 64
 inflight-messages: 2
 # A follower starts an election only after HeartbeatTimeout: runFollower in raft.go.
 failure-detector: timeout
+# compactLogs in snapshot.go disregards the followers. It runs only after a snapshot, which the library
+# takes at most every 2 to 4 minutes (SnapshotInterval), whereas raftkv compacts all the time.
+log-compaction: unconditional
 
 recovery: >-
-  Recovery is raftkv's, whereas hashicorp/raft backs off for up to 10 s after failed appends, and
-  compacts its log regardless of followers, so a real catch-up can take much longer. In the library,
-  a stalled disk causes no election, and a partitioned leader steps down after LeaderLeaseTimeout.
+  Recovery is raftkv's, with hashicorp/raft's worst case of a compaction during every catch-up. The
+  library backs off for up to 10 s after failed appends, holds no election if a disk stalls, and
+  deposes a partitioned leader after LeaderLeaseTimeout.
 
 # What --explain may recommend: the options in config.go and net_transport.go, the kernel's buffers, and
 # what a transport of your own can do. The timeouts are missing because the elections are raftkv's.

@@ -214,6 +214,14 @@ func TestTimeoutIsLeftAloneWithoutAnOptionForIt(t *testing.T) {
 	}
 }
 
+func TestCompactionIsTriedOnlyAfterSnapshot(t *testing.T) {
+	isCompaction := func(c experiment.Change) bool { return c.Name() == "log-compaction" }
+	m := runnerFor(t, "preset=hashicorp-raft").Matrix
+	for counter, want := range map[string]bool{"log_retention_reached": false, "snapshots_taken": true} {
+		assert.Equal(t, want, slices.ContainsFunc(m.Changes(map[string]uint64{counter: 1}), isCompaction), counter)
+	}
+}
+
 func TestInterruptedRunDoesNotAdoptLongerTimeout(t *testing.T) {
 	r, _ := system{flags: "preset=etcd", calms: "election-ticks=40"}.explain(t)
 	require.Contains(t, r.Findings.Next.Line, "--election-ticks 40")
