@@ -93,7 +93,7 @@ func checkOption(o option.Option, targets *driver.Registry) error {
 			first = s
 		}
 		hasOtherUnit := s.GoType() != first.GoType()
-		if name == param.ElectionTicks.Name { // as an option, it is a time
+		if name == param.ElectionTicks.Name && o.Unit != "" { // the option is a time
 			s, _ = defaults.Lookup(param.Tick.Name)
 		}
 		switch {

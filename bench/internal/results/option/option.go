@@ -104,7 +104,7 @@ func (o Option) scale(key string, config map[string]string) float64 {
 	switch {
 	case !ok:
 		return 1
-	case key == param.ElectionTicks.Name: // other software measures this timeout in time
+	case key == param.ElectionTicks.Name && o.Unit != "": // most software measures this timeout in time
 		return param.Tick.Of(config).Seconds() / unit
 	}
 	return 1 / unit
