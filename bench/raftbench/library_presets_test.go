@@ -55,7 +55,7 @@ func TestEachPutTakesAnFsyncWithOpenRaftPreset(t *testing.T) {
 // With batch-count=1 in a preset, a comparison would call all batching strategies equivalent.
 func TestBatchingFlagTakesEffectWithLibraryPresets(t *testing.T) {
 	const load = " --batching linger --linger 50ms --link-delay 1ms --disk-delay 1ms -c 2 --warmup 100ms -d 500ms"
-	for _, preset := range []string{"etcd", "hashicorp-raft", "openraft-0.9"} {
+	for _, preset := range []string{"etcd", "etcd-raft", "hashicorp-raft", "openraft-0.9"} {
 		p50 := simulateMetric(t, results.MetricP50, "--preset "+preset+load)
 		assert.Greater(t, p50, float64(50*time.Millisecond), preset)
 	}
@@ -90,7 +90,7 @@ func TestOpenRaftPresetSaysWhenItsChunkSizeApplies(t *testing.T) {
 }
 
 func TestLibraryPresetsAcceptOtherFlags(t *testing.T) {
-	for _, preset := range []string{"etcd", "hashicorp-raft", "openraft-0.9"} {
+	for _, preset := range []string{"etcd", "etcd-raft", "hashicorp-raft", "openraft-0.9"} {
 		for _, flags := range []string{
 			"--batching none,greedy", "--inflight-messages 2,128", "--op get", "--value-size 2MiB -c 2", "--nodes 1",
 			"--storage memory", "--raft-loop async,serial", "--max-message-size 64KiB",
@@ -112,9 +112,20 @@ func TestOversizedAppendFailsWithOpenRaftPreset(t *testing.T) {
 	assert.Contains(t, unwrap(stdout+stderr), "the appends to node 4 exceed max-message-size=4MiB")
 }
 
+// These are the rules of docs/tuning.md for appends that are not split.
+func TestEtcdRaftPresetHasSafeLimits(t *testing.T) {
+	_, m, err := expandWith(t, "", "--topology simulated --preset etcd-raft")
+	require.NoError(t, err)
+	cfg := m.Variants[0].Settings.Node
+	assert.LessOrEqual(t, cfg.AppendSize, cfg.MaxMessageSize/2)
+	assert.LessOrEqual(t, cfg.MaxRequestSize, cfg.MaxMessageSize-1024)
+	assert.Empty(t, m.Presets()[0].Caveats())
+}
+
 func TestRunWithEventsSaysHowTheLibraryRecovers(t *testing.T) {
 	for preset, want := range map[string]string{
 		"etcd": "whole database file", "hashicorp-raft": "backs off", "openraft-0.9": "lease",
+		"etcd-raft": "your application",
 	} {
 		for _, events := range []string{"", "join at 100ms"} {
 			req := request.Request{}.WithSetting("topology", "simulated")

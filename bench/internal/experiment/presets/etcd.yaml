@@ -1,7 +1,8 @@
 # raftkv with the Raft loop and the limits of etcd 3.7.4
 #
 # This is not etcd itself; docs/accuracy.md compares the two. The paths below are in
-# go.etcd.io/etcd/server/v3. These things differ:
+# go.etcd.io/etcd/server/v3. For a service of your own on its Raft library, use the preset etcd-raft.
+# These things differ:
 # - The CPU cost is raftkv's, and no bbolt database shares the disk with the WAL.
 # - etcd rejects requests above 1.5 MiB. For that, add --max-request-size 1536KiB.
 # - etcd neither splits a message nor limits the bytes in flight. raftkv keeps its chunking and its

@@ -170,6 +170,11 @@ func TestAdviceCanBeFollowed(t *testing.T) {
 			},
 			want: "No option was shown to help.",
 		},
+		"an election timeout in ticks": {
+			system: system{flags: "preset=etcd-raft " + stall, calms: "election-ticks=40"},
+			want:   "To avoid the election, raise ElectionTick from 10 to 40. That slows a real failover.",
+			rows:   []string{"timeout ElectionTick=40"},
+		},
 		"an election that makes the load fail": {
 			system: system{flags: "preset=etcd " + stall, calms: "election-ticks=40", cures: "election-ticks=40"},
 			want: "The load fails as it is, but works with --election-timeout=4000 ms. " +
