@@ -118,27 +118,33 @@ func (s *Settings) setPerNode(field setting.Setting, value string) error {
 }
 
 // unmetOnAllNodes implements UnmetRequirement for a node setting in a cluster whose nodes differ. The
-// setting has an effect if it has one on any node or link to which it applies.
+// setting has an effect if it has one on any node or link to which it applies. For a setting of the leader,
+// only the nodes that may lead count.
 func (s *Settings) unmetOnAllNodes(key string) string {
 	name := setting.NameOf(key)
 	field, _ := setting.Lookup(&s.Node, name)
 	appliesToLeader := setting.NamesNode(key, cluster.FirstLeader) ||
 		setting.KeyFor(s.Cluster.PerNode, name, cluster.FirstLeader) == key
-	onlyFollowers := !appliesToLeader && !s.Events.MayChangeLeader()
+	needsFirstLeader := field.Scope == setting.ScopeLeader && !s.Events.MayChangeLeader()
 
 	even := *s
 	even.Cluster.PerNode = nil
 	var unmet string
-	for _, cfg := range s.ClusterConfig().ConfigsWith(key) {
+	for i, cfg := range s.ClusterConfig().ConfigsWith(key) { // in the order of the IDs
 		even.Node = cfg
-		unmet = even.UnmetRequirement(name)
+		own := even.UnmetRequirement(name)
+		isLeader := appliesToLeader && i == 0
 		// Even a follower does not start with a chunk-size above its max-message-size.
 		avoidsConflict := name == "chunk-size" && s.Node.ChunkSize > cfg.MaxMessageSize
-		if unmet == "" && onlyFollowers && field.Scope == setting.ScopeLeader && !avoidsConflict {
+		switch {
+		case own != "":
+			unmet = cmp.Or(unmet, own)
+		case isLeader, !needsFirstLeader, avoidsConflict:
+			return ""
+		case appliesToLeader: // only followers meet the requirement
+			return unmet + " on node 1, which leads"
+		default:
 			unmet = needsLeadership
-		}
-		if unmet == "" {
-			break
 		}
 	}
 	return unmet

@@ -72,6 +72,27 @@ func TestPerNodeSettingsAreRecorded(t *testing.T) {
 	}
 }
 
+func TestSettingOfTheLeaderNeedsTheLeadersValues(t *testing.T) {
+	const wal = "storage: wal, append-count: 4, "
+	for fixed, isUsed := range map[string]bool{
+		wal + "raft-loop@1: serial":                            true,
+		wal + "raft-loop@2: serial":                            false,
+		wal + "raft-loop: serial, raft-loop@1: async":          false,
+		wal + "raft-loop@2: serial, events: kill leader at 1s": true,
+
+		"linger: 5ms, batching@2: linger":                           false,
+		"batch-count@1+2: 4, batching@1: none":                      false,
+		"inflight-read-rounds: 1, op: get, peer-transport@1: unary": false,
+	} {
+		_, err := expandLines("fixed: {" + fixed + "}")
+		if isUsed {
+			assert.NoError(t, err, fixed)
+		} else {
+			assert.ErrorContains(t, err, "has no effect without", fixed)
+		}
+	}
+}
+
 func TestPerNodeVariants(t *testing.T) {
 	// Each name is followed by the ID of the variant's baseline.
 	for source, want := range map[string]string{

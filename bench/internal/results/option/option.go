@@ -41,12 +41,17 @@ type List []Option
 // there is one.
 func (l List) For(key string, config map[string]string) (Option, bool) {
 	for _, o := range l {
-		name, value, _ := strings.Cut(o.Needs, "=")
-		if slices.Contains(o.Settings, setting.NameOf(key)) && config[name] == value {
+		if slices.Contains(o.Settings, setting.NameOf(key)) && o.Applies(config) {
 			return o, true
 		}
 	}
 	return Option{}, false
+}
+
+// Applies reports whether a configuration has what the option needs on node 1, which leads at first.
+func (o Option) Applies(config map[string]string) bool {
+	name, value, _ := strings.Cut(o.Needs, "=")
+	return config[setting.KeyFor(config, name, 1)] == value
 }
 
 // Allows reports whether a user can give some settings of a configuration new values.
