@@ -60,6 +60,10 @@ func TestExplainNamesTheKnownRemedy(t *testing.T) {
 			events: "reconnect at 100ms",
 			want:   `=> [^.]*(Raise|works with) TrailingLogs`,
 		},
+		"followers that sync each append": {
+			flags: "--preset ratis --link-delay 2ms --disk-delay 100ms -c 64 --keys 10 --warmup 3s -d 4s",
+			want:  `Lower raft.grpc.server.leader.outstanding.appends.max from 8 to 2\.`,
+		},
 		"a stalling disk": {
 			flags:  "--preset etcd --preset one-data-center --disk-delay 4500us --rate 50 --keys 10 -d 5s --warmup 100ms",
 			events: "stall-disk leader at 1s for 2s",

@@ -1,0 +1,56 @@
+# raftkv with the Raft loop and the limits of Apache Ratis 3.3.0 over gRPC
+#
+# This is not the library itself; docs/libraries.md compares the two. The values are the defaults in
+# RaftServerConfigKeys and GrpcConfigKeys. These things differ:
+# - The CPU cost is raftkv's.
+# - Only node 1 leads as Ratis does, so the figures after a change of leader do not apply.
+# - Ratis logs each new commit index as an entry, so a single client needs two fsyncs for a write.
+#   In raftkv, it needs one.
+# - An fsync of Ratis covers at most raft.server.log.force.sync.num (128) entries. raftkv has no such
+#   limit, so it is several times as fast with thousands of clients on a slow disk.
+# - Ratis moves half of its flow-control window per round trip, and raftkv three quarters.
+# - Ratis leaves 1 ms between appends, and accepts at most 4,096 pending writes.
+# - The timers, the snapshots and the retention of the log are raftkv's.
+
+storage: wal
+# A follower syncs each append before it writes the next: NavigableIndices in ServerImplUtils.
+raft-loop: serial
+# The leader sends while another thread syncs what is pending: SegmentedRaftLogWorker.
+raft-loop@1: async
+# Each write is an entry: appendTransaction in RaftServerImpl.
+packing: entry
+# raft.server.log.appender.buffer.byte-limit bounds both an append and an entry.
+append-size: 4MiB
+max-request-size: 4MiB
+# This is raft.grpc.server.leader.outstanding.appends.max.
+inflight-messages: 8
+# An append is one message of at most raft.grpc.message.size.max.
+chunking: none
+max-message-size: 64MiB
+# This is raft.server.log.appender.snapshot.chunk.size.max.
+chunk-size: 16MiB
+# This is raft.grpc.flow.control.window.
+grpc-window: 1MiB
+# This is raft.server.write.byte-limit.
+admission-bytes: 64MiB
+# A follower starts an election only after its timeout: FollowerState.
+failure-detector: timeout
+
+recovery: >-
+  Recovery is raftkv's, whereas Ratis backs off for seconds after failed appends, syncs once for
+  each chunk of a snapshot, and restarts a broken transfer. Its elections are not imitated, and only
+  node 1 leads as Ratis does.
+
+# What --explain may recommend: the keys of those two classes, and the kernel's buffers.
+options:
+  - {name: raft.grpc.server.leader.outstanding.appends.max, settings: [inflight-messages], min: 1}
+  - {name: raft.grpc.flow.control.window, settings: [grpc-window], unit: B}
+  # A lower value would reject large writes. From 8 MiB on, raft.server.log.write.buffer.size must
+  # grow too.
+  - {name: raft.server.log.appender.buffer.byte-limit, settings: [append-size, max-request-size],
+     unit: B, min: 4194304, max: 8388600}
+  - {name: raft.server.log.appender.snapshot.chunk.size.max, settings: [chunk-size], unit: B}
+  - {name: raft.server.write.byte-limit, settings: [admission-bytes], unit: B}
+  - {name: raft.server.log.purge.preservation.log.num, settings: [log-retention], unit: entries}
+  - {name: raft.server.snapshot.auto.trigger.threshold, settings: [snapshot-threshold-size], unit: entries}
+  - {name: tcp_wmem/tcp_rmem, settings: [tcp-buffer], unit: B}
