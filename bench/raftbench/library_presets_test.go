@@ -47,6 +47,17 @@ func TestGetsWaitForFsyncsWithEtcdPreset(t *testing.T) {
 	assert.Less(t, simulateMetric(t, getP50, load+" --raft-loop async")/fsync, 0.1)
 }
 
+// An append waits for an fsync of each one before it, so a write takes one more than there are appends in flight.
+func TestAppendsQueueAtFollowersWithRatisPreset(t *testing.T) {
+	const (
+		load = "--preset ratis --link-delay 2ms --disk-delay 100ms -c 64 --keys 10 --warmup 3s -d 4s"
+		two  = " --set raft.grpc.server.leader.outstanding.appends.max=2"
+	)
+	deep := simulateMetric(t, results.MetricThroughput, load)
+	shallow := simulateMetric(t, results.MetricThroughput, load+two)
+	assert.InEpsilon(t, 9.0/3, shallow/deep, 0.25)
+}
+
 func TestEachPutTakesAnFsyncWithOpenRaftPreset(t *testing.T) {
 	const load = "--preset openraft-0.9 --link-delay 20ms --disk-delay 10ms -c 256 --keys 10 --warmup 3s -d 3s"
 	assert.InEpsilon(t, 1/0.010, simulateMetric(t, results.MetricThroughput, load), 0.05)
@@ -90,7 +101,7 @@ func TestOpenRaftPresetSaysWhenItsChunkSizeApplies(t *testing.T) {
 }
 
 func TestLibraryPresetsAcceptOtherFlags(t *testing.T) {
-	for _, preset := range []string{"etcd", "etcd-raft", "hashicorp-raft", "openraft-0.9"} {
+	for _, preset := range []string{"etcd", "etcd-raft", "hashicorp-raft", "openraft-0.9", "ratis"} {
 		for _, flags := range []string{
 			"--batching none,greedy", "--inflight-messages 2,128", "--op get", "--value-size 2MiB -c 2", "--nodes 1",
 			"--storage memory", "--raft-loop async,serial", "--max-message-size 64KiB",
@@ -125,7 +136,7 @@ func TestEtcdRaftPresetHasSafeLimits(t *testing.T) {
 func TestRunWithEventsSaysHowTheLibraryRecovers(t *testing.T) {
 	for preset, want := range map[string]string{
 		"etcd": "whole database file", "hashicorp-raft": "backs off", "openraft-0.9": "lease",
-		"etcd-raft": "your application",
+		"etcd-raft": "your application", "ratis": "elections are not imitated",
 	} {
 		for _, events := range []string{"", "join at 100ms"} {
 			req := request.Request{}.WithSetting("topology", "simulated")

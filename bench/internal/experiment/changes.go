@@ -102,7 +102,7 @@ func (m *Matrix) Reversals() []Change {
 	defaults := DefaultSettings(e.targets)
 	options := results.OptionsOf(e.Presets)
 	var changes []Change
-	for _, f := range e.Fixed {
+	for _, f := range e.bySetting(e.Fixed) {
 		s, _ := v.Settings.lookup(f.Key)
 		usual := Field{Key: f.Key, Value: cmp.Or(e.Presets.replacedValue(f.Key), defaults.Get(setting.NameOf(f.Key)))}
 		isUsual := usual.Value == v.requested.settings.Get(f.Key) // and not f.Value, which may say "auto"

@@ -16,7 +16,8 @@
 // experiment.go defines the [Experiment], and measure.go its lengths and repetitions. load.go finds
 // its text, which parse.go decodes, and plain.go turns it into a plain load. override.go applies the
 // command line, and origin.go remembers who chose each value. A preset is a named set of values:
-// presetfile.go and presetoptions.go read one, and preset.go applies it.
+// presetfile.go and presetoptions.go read one, and preset.go applies it. options.go lets a flag name
+// one of its options.
 //
 // # The settings of a variant
 //

@@ -27,6 +27,12 @@ func (m *Matrix) Evidence() map[string][]string {
 		}
 	}
 
+	for _, axis := range m.Axes {
+		if counters := m.evidenceOfOption(axis, evidence); len(counters) > 0 {
+			evidence[axis] = counters
+		}
+	}
+
 	// A run does not record the defaults that single nodes derive from an axis such as chunk-size@1, so
 	// the axis takes on their evidence.
 	for _, axis := range m.Axes {
@@ -46,6 +52,27 @@ func (m *Matrix) Evidence() map[string][]string {
 		evidence[axis] = counters
 	}
 	return evidence
+}
+
+// evidenceOfOption returns the counters of those settings of an option that have an effect. It returns nil if any
+// load may exercise one of them, or if the axis is no option.
+func (m *Matrix) evidenceOfOption(axis string, evidence map[string][]string) []string {
+	options := m.experiment.options()
+	if _, ok := options.Named(axis); !ok {
+		return nil
+	}
+	var counters []string
+	for _, key := range options.SettingKeys(axis) {
+		own := evidence[setting.NameOf(key)]
+		switch {
+		case !slices.ContainsFunc(m.Variants, func(v Variant) bool { return v.uses(key) }):
+		case len(own) == 0:
+			return nil
+		default:
+			counters = append(counters, own...)
+		}
+	}
+	return counters
 }
 
 // changedBy returns the names of the settings whose effective value on some node depends on a key that

@@ -79,11 +79,11 @@ func (p *Preset) Summary() string {
 	return p.Title()
 }
 
-// OptionsOf returns the options of some presets. Those of a later one come first, and so take precedence.
+// OptionsOf returns the [request.Request.PresetOptions] of some presets.
 func OptionsOf(presets []Preset) option.List {
-	var options option.List
-	for _, p := range slices.Backward(presets) {
-		options = append(options, p.Options...)
+	var r request.Request
+	for _, p := range presets {
+		r.Presets = append(r.Presets, p.Preset)
 	}
-	return options
+	return r.PresetOptions()
 }

@@ -8,6 +8,7 @@ import (
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/param"
+	"raftlab/bench/internal/results/request"
 	"raftlab/kv/setting"
 )
 
@@ -26,6 +27,20 @@ func (r *resolver) checkExplain() error {
 			"describe that cluster with flags or --preset")
 	case r.IsGate():
 		return results.Usagef("--max-regression has no effect with --explain; remove one of the two")
+	}
+	return nil
+}
+
+// checkConflicts rejects two flags that give the same setting, of which at least one names an option of a preset.
+func (r *resolver) checkConflicts() error {
+	givenBy := map[string]request.Setting{}
+	for _, s := range r.Settings {
+		for _, key := range r.PresetOptions().SettingKeys(s.Key) {
+			if earlier, ok := givenBy[key]; ok && earlier.Key != s.Key {
+				return results.Usagef("%s conflicts with %s, because both set %s; remove one of the two", s, earlier, key)
+			}
+			givenBy[key] = s
+		}
 	}
 	return nil
 }

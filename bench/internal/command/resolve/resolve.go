@@ -23,7 +23,7 @@ import (
 // mistake of the user is a *results.UsageError or a *setting.Error.
 func Request(req request.Request, targets *driver.Registry) (*experiment.Experiment, *experiment.Matrix, error) {
 	r := &resolver{Request: req, targets: targets}
-	if err := r.checkExplain(); err != nil {
+	if err := cmp.Or(r.checkExplain(), r.checkConflicts()); err != nil {
 		return nil, nil, err
 	}
 	presets, err := r.effectivePresets()
@@ -81,7 +81,7 @@ func (r *resolver) effectivePresets() (experiment.Presets, error) {
 	}
 	var given []string
 	for _, s := range r.Settings {
-		given = append(given, s.Key)
+		given = append(given, r.PresetOptions().SettingKeys(s.Key)...)
 	}
 	if len(r.Endpoints) > 0 {
 		given = append(given, "topology")

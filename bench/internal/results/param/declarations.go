@@ -20,11 +20,16 @@ type declaration struct {
 // settings that are only named, and so need no [Setting]. It panics on an unknown name.
 func Names(names ...string) []string {
 	for _, name := range names {
-		if !slices.ContainsFunc(declarations, func(d declaration) bool { return d.name == name }) {
+		if !IsSetting(name) {
 			panic(fmt.Sprintf("param: no setting has the name %q", name))
 		}
 	}
 	return names
+}
+
+// IsSetting reports whether raftkv or raftbench has a setting with the given name.
+func IsSetting(name string) bool {
+	return slices.ContainsFunc(declarations, func(d declaration) bool { return d.name == name })
 }
 
 // WithRole returns the names of the settings that have one of the roles, in the order of their

@@ -68,7 +68,7 @@ type Preset struct {
 
 // Setting is what one flag does to a setting of the cluster or the load.
 type Setting struct {
-	// Key names the setting, and perhaps some nodes, as in link-delay@3.
+	// Key names the setting or an option of a preset, and perhaps some nodes, as in link-delay@3.
 	Key string `json:"key"`
 	// Values are as the user has spelled them.
 	Values []string `json:"values"`
@@ -113,6 +113,15 @@ func (r Request) IsGate() bool { return r.MaxRegression > 0 }
 // Has reports whether a flag fixes or varies the setting with the given key.
 func (r Request) Has(key string) bool {
 	return slices.ContainsFunc(r.Settings, func(s Setting) bool { return s.Key == key })
+}
+
+// PresetOptions returns the options of the presets. Those of a later one come first, and so take precedence.
+func (r Request) PresetOptions() option.List {
+	var options option.List
+	for _, p := range slices.Backward(r.Presets) {
+		options = append(options, p.Options...)
+	}
+	return options
 }
 
 // Varied returns the settings whose values are compared.

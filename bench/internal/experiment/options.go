@@ -1,0 +1,172 @@
+package experiment
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/option"
+	"raftlab/bench/internal/results/param"
+	"raftlab/internal/cli"
+	"raftlab/internal/humanize"
+	"raftlab/kv/setting"
+)
+
+// This file lets a flag name an option of a preset, such as MaxAppendEntries. The option is a key like any other, so
+// it can be fixed or an axis, and names the variants. It has no value of its own: Settings sets and gets it through
+// the settings for which it stands.
+
+// options returns the options of the experiment's presets.
+func (e *Experiment) options() option.List { return results.OptionsOf(e.Presets) }
+
+// defaultSettings returns [DefaultSettings] that also know the options of the experiment's presets.
+func (e *Experiment) defaultSettings() Settings {
+	s := DefaultSettings(e.targets)
+	s.options = e.options()
+	return s
+}
+
+// canonicalSetting calls canonical with the experiment's targets.
+func (e *Experiment) canonicalSetting(key, value string) (string, error) {
+	return canonical(e.targets, key, value)
+}
+
+// canonicalFlag is like canonicalSetting, but also accepts an option.
+func (e *Experiment) canonicalFlag(key, value string) (string, error) {
+	if o, ok := e.options().Named(key); ok {
+		return o.Parse(value)
+	}
+	if _, err := new(DefaultSettings(e.targets)).Lookup(setting.NameOf(key)); err != nil {
+		return "", cmp.Or(e.unknownOptionError(setting.NameOf(key)), err)
+	}
+	return e.canonicalSetting(key, value)
+}
+
+// unknownOptionError returns the error for a name that is an option of another preset, or resembles one of the
+// experiment's. For other names, it returns nil.
+func (e *Experiment) unknownOptionError(name string) error {
+	var flags []string
+	for _, presetName := range PresetNames() {
+		p, _ := LoadPreset(presetName, e.targets) // a test loads all that are built in
+		if _, ok := p.Options.Named(name); ok {
+			flags = append(flags, "--preset "+presetName)
+		}
+	}
+	if len(flags) > 0 {
+		return fmt.Errorf("%s is an option of other software, so it requires %s", name, humanize.Alternatives(flags))
+	}
+	options := e.options().Names()
+	hint := cli.DidYouMean(name, slices.AppendSeq(slices.Clone(options), maps.Keys(new(e.defaultSettings()).Map())))
+	if slices.ContainsFunc(options, func(known string) bool { return strings.Contains(hint, known) }) {
+		return fmt.Errorf("unknown option %q%s", name, hint)
+	}
+	return nil
+}
+
+// yieldToOption removes what the experiment says about the settings of an option that a flag gives. It does nothing
+// for another key.
+func (e *Experiment) yieldToOption(key string) {
+	if _, ok := e.options().Named(key); !ok {
+		return
+	}
+	for _, own := range e.options().SettingKeys(key) {
+		e.Origins[own] = FromFlag
+		e.removeSetting(own)
+		e.Baseline = slices.DeleteFunc(e.Baseline, hasKey(own))
+		e.GroupBy = slices.DeleteFunc(e.GroupBy, func(other string) bool { return other == own })
+	}
+}
+
+// bySetting replaces each option in some fields with its settings, to tell which of them are given. Their values
+// stay in the option's unit.
+func (e *Experiment) bySetting(fields Fields) Fields {
+	options := e.options()
+	var replaced Fields
+	for _, f := range fields {
+		for _, key := range options.SettingKeys(f.Key) {
+			replaced = append(replaced, Field{Key: key, Value: f.Value})
+		}
+	}
+	return replaced
+}
+
+// keepElectionTimeout adapts election-ticks if an option has changed the tick. Software that has an option for each
+// of the two does not count its timeout in ticks. given holds the fields that have been applied to s.
+func (e *Experiment) keepElectionTimeout(s *Settings, given Fields) {
+	tick, ticks := param.Tick.Name, param.ElectionTicks.Name
+	isByOption := !given.has(tick) && e.bySetting(given).has(tick)
+	if !isByOption || e.Origins[ticks] == FromFlag {
+		return
+	}
+	if o, _ := s.options.For(ticks, s.Map()); o.Unit == "" || s.Node.Tick == 0 {
+		return
+	}
+	usual, err := time.ParseDuration(e.Presets.replacedValue(tick))
+	if err != nil { // no preset has one
+		usual = DefaultSettings(e.targets).Node.Tick
+	}
+	s.Node.ElectionTicks = int(usual * time.Duration(s.Node.ElectionTicks) / s.Node.Tick)
+}
+
+// rankOf orders the keys for [Fields.applyTo]. An option may need the value of any setting, and an election timeout
+// also needs the tick that another option gives.
+func (s *Settings) rankOf(key string) int {
+	switch o, isOption := s.options.Named(key); {
+	case !isOption:
+		return 0
+	case !slices.Contains(o.Settings, param.ElectionTicks.Name):
+		return 1
+	}
+	return 2
+}
+
+// optionConfig returns the part of [Settings.Map] that the option with the given key depends on.
+func (s *Settings) optionConfig(o option.Option, key string) map[string]string {
+	needed, _, _ := strings.Cut(o.Needs, "=")
+	config := map[string]string{}
+	maps.Copy(config, s.Cluster.PerNode)
+	for _, name := range append(s.options.SettingKeys(key), param.Tick.Name, needed) {
+		config[name] = s.Get(name)
+	}
+	return config
+}
+
+// setOption implements Set for an option. It changes nothing if the option does not apply.
+func (s *Settings) setOption(o option.Option, key, value string) error {
+	config := s.optionConfig(o, key)
+	if !o.Applies(config) {
+		return nil
+	}
+	for _, own := range s.options.SettingKeys(key) {
+		converted, err := o.SettingValue(own, value, config)
+		if err != nil {
+			return err
+		}
+		if err := s.Set(own, converted); err != nil {
+			return fmt.Errorf("%s=%s: %w", key, value, err)
+		}
+	}
+	return nil
+}
+
+// getOption implements Get for an option. A setting without effect may have lost the option's value.
+func (s *Settings) getOption(o option.Option, key string) string {
+	keys := s.options.SettingKeys(key)
+	return o.ValueOf(keys[max(slices.IndexFunc(keys, s.Uses), 0)], s.optionConfig(o, key))
+}
+
+// unmetByOption implements UnmetRequirement for an option, which has an effect if any of its settings has one.
+func (s *Settings) unmetByOption(o option.Option, key string) string {
+	keys := s.options.SettingKeys(key)
+	switch {
+	case !o.Applies(s.optionConfig(o, key)):
+		return o.Needs
+	case slices.ContainsFunc(keys, s.Uses):
+		return ""
+	}
+	return s.UnmetRequirement(keys[0])
+}

@@ -1,0 +1,80 @@
+package raftbench
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/command/resolve"
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/results/param"
+)
+
+func TestOptionsMoveTheirSettings(t *testing.T) {
+	own := presetFile(t, "options: [{name: batchKiB, settings: [batch-size, append-size], unit: KiB}]")
+	for _, tt := range []struct{ flags, name, settings string }{ // of the last variant
+		{"hashicorp-raft --vary MaxAppendEntries=64,256", "MaxAppendEntries=256", "append-count=256 batch-count=256"},
+		{"hashicorp-raft --set MaxAppendEntries=8", "raftkv", "append-count=8 batch-count=8"},
+		{"hashicorp-raft --vary MaxAppendEntries@1=4,8", "MaxAppendEntries@1=8", "append-count@1=8 batch-count@1=8"},
+		{"hashicorp-raft --storage memory --vary MaxAppendEntries=4,8", "MaxAppendEntries=8", "batch-count=8"},
+		{"etcd --vary --election-timeout=1000,2s", "--election-timeout=2000", "election-ticks=20"},
+		{"etcd --vary --heartbeat-interval=100,50", "--heartbeat-interval=50", "election-ticks=20 tick=50ms"},
+		{
+			"etcd --set --election-timeout=150 --vary --heartbeat-interval=15,10",
+			"--heartbeat-interval=10", "election-ticks=15",
+		},
+		{"openraft-0.9 --vary max_payload_entries=300,75", "max_payload_entries=75", "append-count=75"},
+		{
+			"ratis --vary raft.server.write.byte-limit=64MiB,8MiB",
+			"raft.server.write.byte-limit=8388608", "admission-bytes=8MiB",
+		},
+		{own + " --vary batchKiB=64,1024", "batchKiB=1024", "append-size=1MiB batch-size=1MiB"},
+	} {
+		flags := tt.flags
+		r := parseRequest(t, strings.Fields("--topology simulated --preset "+flags)...)
+		assert.Equal(t, r, paste(t, r), flags)
+		variants := expandRequest(t, r).Measured()
+		last := variants[len(variants)-1]
+		assert.Equal(t, tt.name, last.Name, flags)
+		for field := range strings.FieldsSeq(tt.settings) {
+			key, _, _ := strings.Cut(field, "=")
+			assert.Equal(t, field, param.Select(last.Config, key).Flags(), flags)
+		}
+		assert.Equal(t, len(variants) > 1, variants[0].Baseline, flags)
+	}
+}
+
+func TestOptionErrors(t *testing.T) {
+	for flags, want := range map[string]string{
+		"hashicorp-raft --vary MaxAppendEntries=64,2048":          "MaxAppendEntries=2048 exceeds the maximum 1024",
+		"hashicorp-raft --set MaxAppendEntries=0":                 "MaxAppendEntries=0 is below the minimum 1",
+		"hashicorp-raft --set MaxAppendEntries=1KiB":              "must be a number",
+		"hashicorp-raft --set MaxAppendEntrys=8":                  "did you mean MaxAppendEntries?",
+		"hashicorp-raft --set TrailingLogs=8":                     "use log-retention instead",
+		"hashicorp-raft --set MaxAppendEntries=8 --batch-count 4": "because both set batch-count",
+
+		"etcd --set MaxAppendEntries=8":      "requires --preset hashicorp-raft",
+		"etcd --set election-timeout=500":    "did you mean --election-timeout?",
+		"etcd --set --election-timeout=1MiB": "must be a number of ms",
+		"etcd --set --election-timeout=150":  "must be a multiple of tick=100ms",
+
+		"openraft-0.9 --chunking@1 fragment --set snapshot_max_chunk_size=1024": "has no effect without chunking=none",
+	} {
+		_, _, err := resolve.Request(parseRequest(t, strings.Fields("--preset "+flags)...), experiment.NewRegistry())
+		assert.ErrorContains(t, err, want, flags)
+	}
+}
+
+// A report must weigh an election timeout as a guarantee, and see whether the load has reached a limit.
+func TestOptionsInheritFromTheirSettings(t *testing.T) {
+	m := expandRequest(t, parseRequest(t, "--preset", "etcd", "--vary", "--election-timeout=1000,2000"))
+	assert.Equal(t, []string{"--election-timeout"}, m.GuaranteeAxes())
+
+	m = expandRequest(t, parseRequest(t, "--preset", "hashicorp-raft", "--vary", "MaxAppendEntries=64,256"))
+	evidence := m.Evidence()
+	require.NotEmpty(t, evidence["batch-count"])
+	assert.Subset(t, evidence["MaxAppendEntries"], evidence["batch-count"])
+	assert.Subset(t, evidence["MaxAppendEntries"], evidence["append-count"])
+}
