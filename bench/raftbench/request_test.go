@@ -92,6 +92,8 @@ func loadsToExplain(t *testing.T) []string {
 			presetFile(t, "{batch-count: 2, raft-loop: serial, storage: wal, disk-delay: 10ms}"),
 		"-c 1 --link-delay 5ms --link-delay@3 9ms -d 200ms --keys 2",
 		"--preset hashicorp-raft --preset three-zones --rate 100 --topology in-process",
+		"--preset hashicorp-raft --set MaxAppendEntries=8 --inflight-messages 4",
+		"--preset ratis --link-delay 1ms",
 		"--batching linger --linger 9ms --inflight-messages@1 1 --chunking paced --value-size 1MiB",
 		"--chunking none --preset " + presetFile(t, "{chunk-size: 8KiB, linger: 7ms, link-delay@5: 1ms}"),
 	}

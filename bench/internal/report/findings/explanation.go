@@ -3,7 +3,6 @@ package findings
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -15,7 +14,6 @@ import (
 	"raftlab/bench/internal/report/tables"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/param"
-	"raftlab/bench/internal/results/request"
 	"raftlab/bench/internal/stats"
 	"raftlab/internal/humanize"
 	"raftlab/internal/xslices"
@@ -43,6 +41,9 @@ func OfExplanation(r *report.Report) report.Findings {
 	if result.Remedy != "" {
 		next := NextRequest(r.Run.Request, r.Run.Variant(result.Remedy))
 		f.Next = doc.Command{Purpose: "Next bottleneck", Line: next.String()}
+		if list, ok := ListRequest(r.Run.Request, &r.Run.Variants[0], r.Run.Variant(result.Remedy)); ok {
+			f.Values = doc.Command{Purpose: "Compare values", Line: list.String()}
+		}
 	} else {
 		f.Repetitions = suggestRepetitions(r)
 	}
@@ -290,13 +291,4 @@ func sideEffects(c *answer.Comparison) string {
 		}
 	}
 	return strings.Join(effects, ", ")
-}
-
-// NextRequest returns the request of a run with the change of one of its variants.
-func NextRequest(r request.Request, v *results.Variant) request.Request {
-	r = r.Without(v.Change.Obsolete...)
-	for _, key := range slices.Sorted(maps.Keys(v.Params)) {
-		r = r.WithSetting(key, v.Params[key])
-	}
-	return r
 }

@@ -15,9 +15,7 @@ import (
 func figuresDigest(r *report.Report) doc.Document {
 	reports := []*report.Report{r}
 	steps := doc.Commands{Items: slices.Concat(viewSteps(reports), profiles.Steps(reports))}
-	if r.Findings.Next.Line != "" {
-		steps.Items = append(steps.Items, r.Findings.Next)
-	}
+	steps.Items = append(steps.Items, r.Findings.Commands()...)
 	return doc.Document{
 		Compact:  true,
 		Preface:  LoadConditions(r),

@@ -56,9 +56,7 @@ func nextSteps(reports ...*report.Report) []doc.Command {
 
 	var steps []doc.Command
 	for i, r := range reports {
-		if r.Findings.Next.Line != "" {
-			steps = append(steps, r.Findings.Next)
-		}
+		steps = append(steps, r.Findings.Commands()...)
 		step := rerunStep(r)
 		if len(reports) > 1 {
 			step.Purpose += fmt.Sprintf(" (experiment %d)", i+1)

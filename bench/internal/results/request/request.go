@@ -148,6 +148,14 @@ func (r Request) WithSetting(key, value string) Request {
 	return r
 }
 
+// WithOption returns the request with a fixed value or a list for an option of its presets, in place of any flags
+// for the option's settings.
+func (r Request) WithOption(key string, values ...string) Request {
+	r = r.Without(append(r.PresetOptions().SettingKeys(key), key)...)
+	r.Settings = append(r.Settings, Setting{Key: key, Values: values, Varies: len(values) > 1})
+	return r
+}
+
 // WithMeasure returns the request with another value for a key of Measure.
 func (r Request) WithMeasure(key, value string) Request {
 	r.Measure = with(r.Measure, key, value)

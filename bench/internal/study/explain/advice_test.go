@@ -56,7 +56,7 @@ func TestAdviceCanBeFollowed(t *testing.T) {
 			},
 			want: "Raise MaxAppendEntries from 64 to 256. It raises throughput 2.0x.",
 			rows: []string{"settings MaxAppendEntries=256", "design raft-loop=async"},
-			next: "--append-count 256 --batch-count 256",
+			next: "--set MaxAppendEntries=256",
 		},
 		"an option stays in its range": {
 			system: system{
@@ -156,7 +156,7 @@ func TestAdviceCanBeFollowed(t *testing.T) {
 			want: "To avoid the election, raise --election-timeout from 1000 to 4000 ms. " +
 				"That lowers throughput by 50%, and slows a real failover.",
 			rows: []string{"timeout --election-timeout=4000 ms"},
-			next: "--election-ticks 40",
+			next: "--set --election-timeout=4000",
 		},
 		"an election beside an option that helps": {
 			system: system{flags: "preset=openraft-0.9 " + stall, calms: "election-ticks=40", gains: gains{"lanes=shared": 2}},
@@ -229,7 +229,7 @@ func TestCompactionIsTriedOnlyAfterSnapshot(t *testing.T) {
 
 func TestInterruptedRunDoesNotAdoptLongerTimeout(t *testing.T) {
 	r, _ := system{flags: "preset=etcd", calms: "election-ticks=40"}.explain(t)
-	require.Contains(t, r.Findings.Next.Line, "--election-ticks 40")
+	require.Contains(t, r.Findings.Next.Line, "--set --election-timeout=4000")
 
 	r.Run.Trials = slices.DeleteFunc(r.Run.Trials, func(t results.Trial) bool { return t.Repetition > 1 })
 	assert.Empty(t, all.NewReport(t.TempDir(), r.Run).Findings.Next.Line)

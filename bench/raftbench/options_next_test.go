@@ -1,0 +1,45 @@
+package raftbench
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/report/findings"
+	"raftlab/kv/setting"
+)
+
+// The list begins with the two variants that --explain has compared.
+func TestExplainLeadsToListOfOption(t *testing.T) {
+	for _, tt := range []struct{ flags, change, want string }{
+		{"hashicorp-raft", "append-count=256 batch-count=256", "MaxAppendEntries=64,256,1024"},
+		{
+			"hashicorp-raft --set MaxAppendEntries=128", "append-count=512 batch-count=512",
+			"MaxAppendEntries=128,512,1024",
+		},
+		{"hashicorp-raft --inflight-messages 8", "inflight-messages=2", "MaxRPCsInFlight=8,2,1"},
+		{"hashicorp-raft", "append-count=256 batch-count=256 inflight-messages=8", ""},
+		{"hashicorp-raft", "lanes=shared", ""},
+		{"openraft-0.9", "append-count=1200", ""}, // its appends are not split
+	} {
+		r := parseRequest(t, strings.Fields("--explain --preset "+tt.flags)...)
+		change := experiment.Change{Role: setting.RoleTuning}
+		for field := range strings.FieldsSeq(tt.change) {
+			key, value, _ := strings.Cut(field, "=")
+			change.Fields = append(change.Fields, experiment.Field{Key: key, Value: value})
+		}
+		m, _ := expandRequest(t, r).WithChanges([]experiment.Change{change})
+		list, ok := findings.ListRequest(r, &m.Variants[0].Variant, &m.Variants[1].Variant)
+		require.Equal(t, tt.want != "", ok, tt)
+		if !ok {
+			continue
+		}
+		assert.Contains(t, list.String(), "--vary "+tt.want)
+		listed := expandRequest(t, paste(t, list))
+		assert.Equal(t, m.Variants[0].Config, listed.Variants[0].Config, tt)
+		assert.Equal(t, m.Variants[1].Config, listed.Variants[1].Config, tt)
+	}
+}
