@@ -65,6 +65,16 @@ func TestWordsWithoutOptions(t *testing.T) {
 	assert.Equal(t, "use "+want, option.List{}.Instruction(change, config))
 }
 
+func TestAppendSizeIsNamedOnlyWithinHalfTheLimit(t *testing.T) {
+	limits := map[string]string{"append-size": "1MiB", "max-message-size": "8MiB", "max-message-size@3": "4MiB"}
+	named := option.List{{Name: "MaxSizePerMsg", Settings: []string{"append-size"}, Unit: "MiB"}}
+	assert.Equal(t, "append-size=2MiB (MaxSizePerMsg)", option.List{}.Label(parseKey("append-size=2MiB"), limits))
+	assert.Equal(t, "MaxSizePerMsg=2 MiB", named.Label(parseKey("append-size=2MiB"), limits))
+	for _, l := range []option.List{nil, named} {
+		assert.Equal(t, "use append-size=4MiB", l.Instruction(parseKey("append-size=4MiB"), limits))
+	}
+}
+
 func TestClamp(t *testing.T) {
 	for flag, want := range map[string]string{
 		"append-count=256":   "256",

@@ -63,6 +63,8 @@ func (l List) steps(change param.Key, config map[string]string) []step {
 		o, _ := l.For(f.Name, changed)
 		name := o.Name + strings.TrimPrefix(f.Name, setting.NameOf(f.Name)) // a key may name some nodes
 		switch source := param.MapsTo(f.Name); {
+		case reliesOnSplitting(f, changed):
+			steps = append(steps, step{label: f.Flag()})
 		case len(l) == 0 && source != "":
 			steps = append(steps, step{label: annotate(f, source)})
 		case o.Name == "":
@@ -73,6 +75,24 @@ func (l List) steps(change param.Key, config map[string]string) []step {
 		}
 	}
 	return steps
+}
+
+// reliesOnSplitting reports whether a field is an append-size above half of a node's message-size limit. Under the
+// name MaxSizePerMsg, that value would stall a cluster whose transport does not split appends.
+func reliesOnSplitting(f param.Field, config map[string]string) bool {
+	if setting.NameOf(f.Name) != param.AppendSize.Name {
+		return false
+	}
+	size, _ := f.Number()
+	for key, value := range config {
+		if setting.NameOf(key) != param.MaxMessageSize.Name {
+			continue
+		}
+		if limit, ok := param.NewField(key, value).Number(); ok && size > limit/2 {
+			return true
+		}
+	}
+	return false
 }
 
 // step words the change of a named option, which gives one of its settings a new value.
