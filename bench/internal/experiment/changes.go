@@ -198,8 +198,9 @@ func (v *Variant) mayExercise(s setting.Setting, fields Fields, counters map[str
 }
 
 // WithChanges returns a matrix whose baseline is the first variant of m, and which has a further variant
-// for each feasible change. It also returns the ID of each change's variant, or "". What the baseline has
-// derived from its load, such as the number of keys, stays the same. m is not modified.
+// for each change that is feasible and risks no oversized message, for which it may get a lower append-size. It also
+// returns the ID of each change's variant, or "". What the baseline has derived from its load, such as the number of
+// keys, stays the same. m is not modified.
 func (m *Matrix) WithChanges(changes []Change) (derived *Matrix, ids []string) {
 	derived = newMatrix(m.experiment)
 	derived.Warnings = m.Warnings
@@ -219,19 +220,19 @@ func (m *Matrix) WithChanges(changes []Change) (derived *Matrix, ids []string) {
 }
 
 // addChange adds the variant for a change of the baseline's settings. It returns its ID, or "" if the change
-// is infeasible or leads to a variant that exists.
+// is infeasible or unsafe, or leads to a variant that exists.
 func (m *Matrix) addChange(base Settings, change Change) string {
-	changed, err := m.experiment.applyChange(base, change)
-	if effective := changed.Effective(); err != nil || effective.HasOversizedValues() {
+	fields, changed, ok := m.withHeadroom(base, change.Fields)
+	if effective := changed.Effective(); !ok || effective.HasOversizedValues() {
 		return ""
 	}
 	axes, count := m.Axes, len(m.Variants)
-	for _, f := range change.Fields {
+	for _, f := range fields {
 		if !slices.Contains(m.Axes, f.Key) {
 			m.Axes = append(m.Axes, f.Key)
 		}
 	}
-	if m.add(&candidate{fields: change.Fields, settings: changed}); len(m.Variants) == count {
+	if m.add(&candidate{fields: fields, settings: changed}); len(m.Variants) == count {
 		m.Axes = axes
 		return ""
 	}
@@ -244,14 +245,14 @@ func (m *Matrix) addChange(base Settings, change Change) string {
 
 // applyChange returns the settings that the user would get with a change. They include those of the presets that
 // were skipped, but to which the change gives an effect.
-func (e *Experiment) applyChange(base Settings, change Change) (Settings, error) {
+func (e *Experiment) applyChange(base Settings, change Fields) (Settings, error) {
 	skipped := slices.DeleteFunc(e.Presets.skippedFields(), func(f Field) bool {
 		return MissingNodesReason(f.Key, base.Cluster.Nodes) != ""
 	})
-	whole, err := base.With(slices.Concat(skipped, change.Fields)...)
+	whole, err := base.With(slices.Concat(skipped, change)...)
 	if err != nil {
 		return whole, err
 	}
 	revived := slices.DeleteFunc(skipped, func(f Field) bool { return whole.noEffectReason(f.Key) != "" })
-	return base.With(slices.Concat(revived, change.Fields)...)
+	return base.With(slices.Concat(revived, change)...)
 }

@@ -43,6 +43,7 @@ func runnerFor(t *testing.T, flags string) *study.Runner {
 func TestAdviceCanBeFollowed(t *testing.T) {
 	type gains = map[string]float64
 	const stall = "events=stall-disk+leader+at+1ms+for+2ms"
+	const higherLimit = "max-message-size=16MiB (MaxRecvMsgSize) append-size=8MiB (MaxSizePerMsg)"
 	for name, tt := range map[string]struct {
 		system system
 		want   string
@@ -134,16 +135,16 @@ func TestAdviceCanBeFollowed(t *testing.T) {
 		},
 		"values that do not fit": {
 			system: system{flags: "chunking=none value-size=5MiB", cures: "chunking=fragment max-message-size=16MiB"},
-			want: "The load fails as it is, but works with chunking=fragment or max-message-size=16MiB (MaxRecvMsgSize). " +
+			want: "The load fails as it is, but works with chunking=fragment or " + higherLimit + ". " +
 				"The baseline stalls on appends above 4MiB, which append-size=2MiB avoids.",
-			rows: []string{"settings chunking=fragment", "settings max-message-size=16MiB (MaxRecvMsgSize)"},
+			rows: []string{"settings chunking=fragment", "settings " + higherLimit},
 			next: "--chunking fragment",
 		},
 		"an append that does not fit": {
-			system: system{flags: "preset=openraft-0.9", cures: "append-count=75 append-size=4MiB"},
+			system: system{flags: "preset=openraft-0.9", cures: "append-count=75 append-size=2MiB"},
 			want: "The load fails as it is, but works with max_payload_entries=75. " +
 				"The baseline stalls on appends above 4MiB.",
-			rows: []string{"settings max_payload_entries=75", "design append-size=4MiB"},
+			rows: []string{"settings max_payload_entries=75", "design append-size=2MiB"},
 		},
 		"only another design handles the load": {
 			system: system{flags: "preset=etcd", cures: "inflight-bytes=16MiB"},
