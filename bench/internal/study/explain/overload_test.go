@@ -37,3 +37,10 @@ func TestEndingAnOverloadIsPromising(t *testing.T) {
 	}
 	assert.Equal(t, []string{"calls=batched"}, promising)
 }
+
+func TestOverloadedCatchUpIsRankedByCatchUp(t *testing.T) {
+	r, _ := system{
+		flags: "rate=100 events=reconnect+at+1ms", isOverloaded: true, gains: map[string]float64{"calls=batched": 2},
+	}.explain(t)
+	assert.Equal(t, results.MetricCatchUp, r.Answer.Results[0].Metric)
+}

@@ -114,7 +114,8 @@ func (s *screening) measureBaseline(ctx context.Context) error {
 	case t.Operations == 0:
 		return fmt.Errorf("nothing was measured: %s", t.Problem)
 	}
-	if t.Overloaded && e.Metric == results.MetricAuto { // its latency only grows with the window
+	isByLatency := e.Metric == results.MetricAuto && results.IsLatency(run.Design.Groups[0].Goal.Metric)
+	if t.Overloaded && isByLatency { // its latency only grows with the window
 		e.SetMetric(results.MetricThroughput)
 	}
 	s.baseline = t
