@@ -263,7 +263,10 @@ func describeOtherAttempts(r *report.Report, result *answer.Result, listed []str
 	}
 	var others []string
 	for _, name := range xslices.Filter(explanation.Tried, func(name string) bool { return !isMentioned[name] }) {
-		o, _ := results.OptionsOf(r.Run.Presets).For(name, r.Run.Variants[0].Config)
+		o, isOption := results.OptionsOf(r.Run.Presets).For(name, r.Run.Variants[0].Config)
+		if isOption && r.Run.Variants[0].HasEvents() { // recovery is raftkv's, so it may well help in the library
+			continue
+		}
 		if name = cmp.Or(o.Name, name); !slices.Contains(others, name) {
 			others = append(others, name)
 		}
