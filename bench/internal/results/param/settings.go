@@ -66,6 +66,7 @@ var (
 	BatchSize        = size("batch-size")
 	Linger           = duration("linger")
 	AppendSize       = size("append-size")
+	LogRetention     = size("log-retention")
 	AppendCount      = count("append-count")
 	InflightMessages = count("inflight-messages")
 	InflightBytes    = size("inflight-bytes")

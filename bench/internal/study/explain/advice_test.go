@@ -44,6 +44,8 @@ func TestAdviceCanBeFollowed(t *testing.T) {
 	type gains = map[string]float64
 	const stall = "events=stall-disk+leader+at+1ms+for+2ms"
 	const higherLimit = "max-message-size=16MiB (MaxRecvMsgSize) append-size=8MiB (MaxSizePerMsg)"
+	const shortLog = "log-retention=256KiB snapshot-rate=1MB/s "
+	longerLog := gains{"log-retention=1MiB": 10, "log-retention=64MiB": 10, "snapshot-rate=4MB/s": 2}
 	for name, tt := range map[string]struct {
 		system system
 		want   string
@@ -71,6 +73,28 @@ func TestAdviceCanBeFollowed(t *testing.T) {
 			system: system{flags: "preset=etcd", reached: "log_retention_reached", gains: gains{"log-retention=256MiB": 2}},
 			want:   "Raise --snapshot-catchup-entries by a factor of 4. It raises throughput 2.0x.",
 			rows:   []string{"settings --snapshot-catchup-entries ×4"},
+		},
+		"a slow join": {
+			system: system{
+				flags: shortLog + "events=join+at+1ms", reached: "snapshots_taken snapshot_rate_reached", gains: longerLog,
+			},
+			want: "Use snapshot-rate=4MB/s. It lowers catch-up time by 50%.",
+			rows: []string{"settings snapshot-rate=4MB/s"},
+		},
+		"a join with one snapshot after another": {
+			system: system{
+				flags: shortLog + "events=join+at+1ms", reached: "snapshots_taken snapshots_taken",
+				gains: gains{"log-retention=1MiB": 10},
+			},
+			want: "Use log-retention=1MiB. It lowers catch-up time by 90%.",
+			rows: []string{"settings log-retention=1MiB"},
+		},
+		"a follower that reconnects": {
+			system: system{
+				flags: shortLog + "events=reconnect+at+1ms", reached: "snapshots_taken", gains: gains{"log-retention=1MiB": 10},
+			},
+			want: "Use log-retention=1MiB. It lowers catch-up time by 90%.",
+			rows: []string{"settings log-retention=1MiB"},
 		},
 		"hardware instead of a design": {
 			system: system{

@@ -29,7 +29,7 @@ type system struct {
 	settings     string             // in YAML
 	flags        string             // instead of settings; see runnerFor
 	calms        string             // if set, there is an election unless the load has this setting
-	reached      string             // the counters that are not zero, besides that of the writes
+	reached      string             // a counter for each of its counts, besides that of the writes
 	unreached    string             // the counters that are known to be zero
 	gains        map[string]float64 // the factor for a variant that has all of some settings
 	tailGains    map[string]float64 // the factor by which one setting lowers the p99
@@ -44,7 +44,7 @@ func (s system) complete(j lab.Job, t *results.Trial) {
 		t.Counters[counter] = 0
 	}
 	for counter := range strings.FieldsSeq(s.reached) {
-		t.Counters[counter] = 1
+		t.Counters[counter]++
 	}
 	if j.Variant.Setting("batching") != "linger" {
 		t.Counters["linger_reached"] = 0

@@ -12,6 +12,7 @@ import (
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/lab"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/eventscript"
 	"raftlab/bench/internal/results/param"
 	"raftlab/bench/internal/stats"
 	"raftlab/bench/internal/study"
@@ -68,8 +69,9 @@ func Screen(ctx context.Context, load *study.Runner, execute Executor, notify fu
 		return nil, err
 	}
 	// The reversals come first, because of two equal changes only the first is tried.
-	reversals := load.Matrix.Reversals()
-	attempts, err := s.try(ctx, slices.Concat(reversals, load.Matrix.Changes(s.baseline.Counters)))
+	reversals := slices.DeleteFunc(load.Matrix.Reversals(), s.wouldMislead)
+	changes := slices.DeleteFunc(load.Matrix.Changes(s.baseline.Counters), s.wouldMislead)
+	attempts, err := s.try(ctx, slices.Concat(reversals, changes))
 	if err != nil {
 		return nil, err
 	}
@@ -120,6 +122,21 @@ func (s *screening) measureBaseline(ctx context.Context) error {
 	}
 	s.baseline = t
 	return nil
+}
+
+// wouldMislead reports whether a change can help the short life of a trial, but not a cluster in production.
+func (s *screening) wouldMislead(c experiment.Change) bool {
+	m := s.load.Matrix
+	if limit := s.baseline.Limit; limit != nil && limit.Kind == results.LimitStalls && !m.FitsAppends(c) {
+		return true // it may avoid this backlog, but the next one would stall again
+	}
+	// Only a young cluster can retain its whole history, so a node that joins needs a snapshot whatever
+	// the retention. More log can only spare it further ones.
+	joins := xslices.Filter(m.Variants[0].Settings.Events, func(step eventscript.Step) bool {
+		return step.Action.Course() == eventscript.AddsNode
+	})
+	hasFurtherSnapshots := s.baseline.Counters[results.CounterSnapshotsTaken] > uint64(len(joins))
+	return c.Name() == param.LogRetention.Name && len(joins) > 0 && !hasFurtherSnapshots
 }
 
 // dependsOnMachine reports whether the speed of the machine matters to the baseline.

@@ -63,8 +63,12 @@ func TestOnlyTheBestChangesAreConfirmed(t *testing.T) {
 			want: []string{"calls=batched"},
 		},
 		"all that make the load work": {
-			system: system{settings: "chunking: none", cures: "chunking=fragment calls=batched batching=adaptive"},
-			want:   []string{"chunking=fragment", "calls=batched", "batching=adaptive"},
+			system: system{cures: "codec=zero-copy calls=batched batching=adaptive"},
+			want:   []string{"codec=zero-copy", "calls=batched", "batching=adaptive"},
+		},
+		"none that only postpones a stall": {
+			system: system{settings: "chunking: none", cures: "chunking=fragment append-size=2MiB batching=none"},
+			want:   []string{"chunking=fragment", "append-size=2MiB"},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
