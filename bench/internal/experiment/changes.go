@@ -120,6 +120,42 @@ func (m *Matrix) Reversals() []Change {
 	return changes
 }
 
+// StepsToward returns the smaller versions of a change that tunes a number of the first variant, beginning with the
+// smallest. Each goes [limitFactor] times as far as the one before. There are none toward a limit that is off.
+func (m *Matrix) StepsToward(c Change) []Change {
+	v, key := &m.Variants[0], c.Fields[0].Key
+	_, changed, ok := m.withHeadroom(v.requested.settings, c.Fields)
+	if c.Role != setting.RoleTuning || !ok {
+		return nil
+	}
+	changed = changed.Effective() // with the value that "auto" stands for
+	from, _ := param.NewField(key, v.Settings.Get(key)).Number()
+	to, _ := param.NewField(key, changed.Get(key)).Number()
+	if from == 0 || to == 0 {
+		return nil
+	}
+	stride := float64(limitFactor)
+	if s, _ := v.Settings.lookup(key); (to < from) != s.IsDuration() {
+		stride = 1 / stride
+	}
+	nodes := strings.TrimPrefix(key, c.Name())
+	isForOtherNodes := func(f Field) bool { return f.Key != setting.NameOf(f.Key)+nodes }
+	options := results.OptionsOf(m.experiment.Presets)
+
+	var steps []Change
+	for factor := stride; ; factor *= stride {
+		fields := slices.DeleteFunc(v.relaxedOption(options, c.Name(), factor), isForOtherNodes)
+		x, _ := param.NewField(key, fields.Map()[key]).Number()
+		if x <= min(from, to) || x >= max(from, to) {
+			return steps
+		}
+		if safe, _, _ := m.withHeadroom(v.requested.settings, fields); len(safe) <= len(fields) { // fewer beats smaller
+			steps = append(steps, Change{Fields: fields, Role: c.Role})
+		}
+		from = x
+	}
+}
+
 func hasCounted(s setting.Setting, counters map[string]uint64) bool {
 	return slices.ContainsFunc(s.Evidence, func(counter string) bool { return counters[counter] > 0 })
 }

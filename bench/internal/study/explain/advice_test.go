@@ -157,6 +157,52 @@ func TestAdviceCanBeFollowed(t *testing.T) {
 			want: "Use batching=greedy packing=packed. It raises throughput 4.0x.",
 			rows: []string{"settings batching=greedy packing=packed"},
 		},
+		"a flag is undone only as far as it helps": {
+			system: system{
+				flags: "preset=hashicorp-raft log-retention=32KiB", reached: "log_retention_reached",
+				gains: gains{"log-retention=128KiB": 1.5, "log-retention=512KiB": 2, "log-retention=64MiB": 2.1},
+			},
+			want: "Raise TrailingLogs by a factor of 16. It raises throughput 2.0x.",
+			rows: []string{"settings TrailingLogs ×16", "settings TrailingLogs ×4"},
+		},
+		"the smallest step that makes the load work": {
+			system: system{
+				flags: "preset=hashicorp-raft log-retention=32KiB", cures: "log-retention=128KiB log-retention=64MiB",
+			},
+			want: "The load fails as it is, but works with TrailingLogs ×4. The baseline stalls on appends above 4MiB.",
+			rows: []string{"settings TrailingLogs ×4"},
+		},
+		"no step that needs a second setting": {
+			system: system{
+				flags: "chunking=none max-message-size=32KiB append-size=128KiB",
+				gains: gains{"max-message-size=128KiB": 2, "max-message-size=512KiB": 2, "max-message-size=4MiB": 2},
+			},
+			want: "Use max-message-size=512KiB (MaxRecvMsgSize). It raises throughput 2.0x.",
+			rows: []string{"settings max-message-size=512KiB (MaxRecvMsgSize)"},
+		},
+		"a wait is shortened in steps": {
+			system: system{flags: "batching=linger linger=64ms", gains: gains{"linger=4ms": 2, "linger=1ms": 2}},
+			want:   "Use linger=4ms. It raises throughput 2.0x.",
+			rows:   []string{"settings linger=4ms"},
+		},
+		"a small gain does not ride along": {
+			system: system{
+				flags: "batching=none lanes=shared packing=entry",
+				gains: gains{"batching=greedy": 2, "lanes=split": 1.04, "packing=packed": 1.08},
+			},
+			want: "Use batching=greedy. It raises throughput 2.0x.",
+			rows: []string{"settings batching=greedy"},
+		},
+		"a part of a combination takes its smallest step": {
+			system: system{
+				flags: "batching=none lanes=shared inflight-messages=1",
+				gains: gains{
+					"batching=greedy inflight-messages=4": 2, "batching=greedy inflight-messages=256": 2, "lanes=split": 1.02,
+				},
+			},
+			want: "Use batching=greedy inflight-messages=4 (MaxInflightMsgs). It raises throughput 2.0x.",
+			rows: []string{"settings batching=greedy inflight-messages=4 (MaxInflightMsgs)"},
+		},
 		"values that do not fit": {
 			system: system{flags: "chunking=none value-size=5MiB", cures: "chunking=fragment max-message-size=16MiB"},
 			want: "The load fails as it is, but works with chunking=fragment or " + higherLimit + ". " +

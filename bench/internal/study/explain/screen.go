@@ -37,18 +37,21 @@ type screening struct {
 	notify   func(line string)
 	started  time.Time
 	baseline *results.Trial // nil before the first round
+	tried    []attempt      // those that had a trial
 }
 
 // attempt is a change with the result of its trial. Its speedups are those of [analysis.Analyzer.Speedups].
 type attempt struct {
 	experiment.Change
 
-	wasTried             bool              // false if it is infeasible
-	params               map[string]string // as its variant names them, with the value that "auto" stands for
-	isCombination        bool              // of changes that were also tried alone
+	wasTried             bool                // false if it is infeasible
+	params               map[string]string   // as its variant names them, with the value that "auto" stands for
+	parts                []experiment.Change // those that it combines, or else only itself
 	speedup, tailSpeedup float64
 	avoidsElections      bool
 }
+
+func (a attempt) isCombination() bool { return len(a.parts) > 1 }
 
 func (a attempt) gains() bool { return a.speedup >= minSpeedup }
 
@@ -91,7 +94,10 @@ func Screen(ctx context.Context, load *study.Runner, execute Executor, notify fu
 	if attempts, err = s.addCombinations(ctx, attempts, reversals); err != nil {
 		return nil, err
 	}
-	promising := xslices.Filter(attempts, attempt.isPromising)
+	promising, err := s.minimizeAll(ctx, xslices.Filter(attempts, attempt.isPromising))
+	if err != nil {
+		return nil, err
+	}
 	best, rest := shortlist(promising)
 	for _, a := range rest {
 		explanation.Unconfirmed = append(explanation.Unconfirmed, a.params)
@@ -156,12 +162,13 @@ func (s *screening) try(ctx context.Context, changes []experiment.Change) ([]att
 	attempts := make([]attempt, len(changes))
 	for i, change := range changes {
 		id := ids[i]
-		a := attempt{Change: change, wasTried: id != ""}
+		a := attempt{Change: change, wasTried: id != "", parts: []experiment.Change{change}}
 		if a.wasTried {
 			primary, secondary := analyzer.Speedups(id)
 			a.speedup, a.tailSpeedup = primary.Factor, secondary.Factor
 			a.params = run.Variant(id).Params
 			a.avoidsElections = run.AvoidsElections(run.Variant(id))
+			s.tried = append(s.tried, a)
 		}
 		attempts[i] = a
 	}
@@ -207,30 +214,17 @@ func relaxations(attempts []attempt, roles []setting.Role) []experiment.Change {
 	return parts
 }
 
-// tryTogether makes several changes at once. If that beats the speedup of the best one alone, it drops one part after
-// another, as long as the others gain as much without it.
+// tryTogether makes several changes at once. It returns nothing if the best one alone, with the given speedup, does
+// as well.
 func (s *screening) tryTogether(ctx context.Context, parts []experiment.Change, alone float64) ([]attempt, error) {
 	if len(parts) < 2 || math.IsInf(alone, 1) {
 		return nil, nil
 	}
-	best, err := s.try(ctx, []experiment.Change{experiment.Combine(parts)})
-	if err != nil || alone >= minSpeedup && best[0].speedup < minSpeedup*alone {
+	all, err := s.tryParts(ctx, parts)
+	if err != nil || alone >= minSpeedup && all.speedup < minSpeedup*alone {
 		return nil, err
 	}
-
-	all := best[0]
-	for i := len(parts) - 1; i >= 0 && len(parts) > 2 && all.gains(); i-- {
-		fewer := slices.Concat(parts[:i], parts[i+1:])
-		without, err := s.try(ctx, []experiment.Change{experiment.Combine(fewer)})
-		if err != nil {
-			return nil, err
-		}
-		if without[0].gains() && without[0].speedup*minSpeedup >= all.speedup {
-			parts, best = fewer, without
-		}
-	}
-	best[0].isCombination = true
-	return best, nil
+	return []attempt{all}, nil
 }
 
 // measure executes a round, whose record begins with the trial of the baseline.

@@ -16,11 +16,11 @@ func shortlist(promising []attempt) (best, rest []attempt) {
 	for _, a := range promising {
 		var rivals []attempt
 		for _, other := range promising {
-			if other.Role == a.Role && !other.isCombination {
+			if other.Role == a.Role && !other.isCombination() {
 				rivals = append(rivals, other)
 			}
 		}
-		if a.isCombination || rankOfSetting(a.Name(), rivals) < shortlistedSettings || a.hasBestTail(rivals) {
+		if a.isCombination() || rankOfSetting(a.Name(), rivals) < shortlistedSettings || a.hasBestTail(rivals) {
 			best = append(best, a)
 		} else {
 			rest = append(rest, a)
