@@ -14,9 +14,10 @@ import (
 func TestExplainNamesTheKnownRemedy(t *testing.T) {
 	testutil.SkipIfShort(t)
 	for name, tt := range map[string]struct {
-		flags, events string
-		want          string
-		runsByDefault bool
+		flags, events      string
+		want               string
+		runsByDefault      bool
+		checksLawByDefault bool
 	}{
 		"full appends": {
 			flags: "--preset hashicorp-raft --disk-delay 10ms -c 600 --keys 10 -d 200ms --warmup 100ms",
@@ -34,6 +35,29 @@ func TestExplainNamesTheKnownRemedy(t *testing.T) {
 			flags:  "--preset openraft-0.9 --preset one-data-center --value-size 32KiB --keys 160 --rate 20 --warmup 100ms",
 			events: "join at 100ms",
 			want:   `The load fails as it is, but works with [^.]*max_payload_entries=75`,
+		},
+		"appends above a low limit": {
+			flags: "--chunking none --max-message-size 8KiB --append-size 32KiB --value-size 2KiB -c 8 --link-delay 5ms " +
+				"--inflight-messages 1 --packing entry --keys 10 -d 100ms --warmup 20ms --repetitions 4",
+			want:               `The load fails as it is, but works with [^.]*append-size=4KiB \(MaxSizePerMsg\)`,
+			runsByDefault:      true,
+			checksLawByDefault: true,
+		},
+		"small appends that are not split": {
+			flags: "--chunking none --append-size 4KiB --inflight-messages 4 --value-size 4KiB -c 32 --link-delay 10ms " +
+				"--keys 10 -d 500ms --warmup 100ms",
+			want: `settings append-size=(\d+KiB|[12]MiB) \(MaxSizePerMsg\)`,
+		},
+		"a slow join": {
+			flags:  "--value-size 20kB --keys 50 --rate 10 --log-retention 64KiB --link-delay 1ms --snapshot-rate 250kB/s",
+			events: "join at 200ms",
+			want:   `Use snapshot-rate=`,
+		},
+		"an overloaded catch-up": {
+			flags: "--value-size 4KiB --keys 100 --rate 100 --link-delay 1ms --storage wal --disk-delay 100ms " +
+				"--inflight-bytes 50KiB --append-size 25KiB --warmup 100ms -d 5s",
+			events: "reconnect at 100ms",
+			want:   `inflight-bytes=[^.]*\. It lowers catch-up time`,
 		},
 		"an oversized value": {
 			flags: "--chunking none --value-size 5MiB --link-delay 1ms -c 1 --keys 2 -d 50ms --warmup 10ms",
@@ -78,8 +102,11 @@ func TestExplainNamesTheKnownRemedy(t *testing.T) {
 			if tt.events != "" {
 				flags = append(flags, "--events", tt.events)
 			}
-			_, stdout, _ := explainLoad(t, flags...)
+			dir, stdout, result := explainLoad(t, flags...)
 			assert.Regexp(t, tt.want, strings.Join(strings.Fields(stdout), " "))
+			if isExplainSoak() || tt.checksLawByDefault {
+				checkAdviceIsSafe(t, readRun(t, dir), result)
+			}
 		})
 	}
 }

@@ -74,9 +74,11 @@ var bottlenecks = []bottleneck{
 // limitsWithoutBottleneck gives the reason for each limit that cannot slow a load down.
 var limitsWithoutBottleneck = map[string]string{}
 
+func isExplainSoak() bool { return os.Getenv("RAFTLAB_EXPLAIN") != "" }
+
 func skipUnlessExplainSoak(t *testing.T) {
 	t.Helper()
-	if os.Getenv("RAFTLAB_EXPLAIN") == "" {
+	if !isExplainSoak() {
 		t.Skip("the tests of --explain take minutes in all; set RAFTLAB_EXPLAIN=1 to run this one, as make soak does")
 	}
 }
