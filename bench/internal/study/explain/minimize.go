@@ -24,9 +24,10 @@ func (s *screening) minimizeAll(ctx context.Context, promising []attempt) ([]att
 }
 
 // minimize returns the fewest and smallest changes that measure like a promising attempt. It takes one part after
-// another, and leaves it out or else gives it the smallest step that will do.
+// another, and leaves it out or else gives it the smallest step that will do. Each part must earn its
+// place by itself, so several small gains are all given up.
 func (s *screening) minimize(ctx context.Context, best attempt) (attempt, error) {
-	for i := len(best.parts) - 1; i >= 0; i-- {
+	for i := range slices.Backward(best.parts) { // dropping a part moves only those that are done
 		before, after := best.parts[:i], best.parts[i+1:]
 		var candidates [][]experiment.Change
 		if best.isCombination() {
