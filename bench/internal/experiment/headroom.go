@@ -85,5 +85,8 @@ func (m *Matrix) withHeadroom(base Settings, fields Fields) (safe Fields, change
 	// A baseline may break a rule itself, which is no reason to withhold the changes of other settings.
 	breaksAppends := !changed.fitsAppends() && changed.appendLimits() != before
 	breaksChunks := !changed.fitsChunks() && base.fitsChunks()
-	return safe, changed, err == nil && !breaksAppends && !breaksChunks
+	// A chunk as large as the limit leaves no room for its header.
+	fillsMessage := !after.isSplit && fields.hasOnAnyNode(param.ChunkSize.Name) &&
+		changed.WritePath().ChunkSize >= after.messageSize
+	return safe, changed, err == nil && !breaksAppends && !breaksChunks && !fillsMessage
 }

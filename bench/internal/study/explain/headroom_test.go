@@ -31,6 +31,9 @@ func TestNoChangeRisksAnOversizedMessage(t *testing.T) {
 		{flags: "preset=openraft-0.9 value-size=32KiB", change: "max-message-size=16MiB", want: "max-message-size=16MiB"},
 		{flags: "preset=openraft-0.9 value-size=64KiB", change: "max-message-size=16MiB"},
 		{flags: "preset=openraft-0.9 events=join+at+1ms", change: "chunk-size=12MiB"},
+		{flags: "preset=openraft-0.9 events=join+at+1ms", change: "chunk-size=4MiB"},
+		{flags: "preset=ratis events=join+at+1ms", change: "chunk-size=64MiB"},
+		{flags: "preset=ratis events=join+at+1ms", change: "chunk-size=32MiB", want: "chunk-size=32MiB"},
 	} {
 		var change experiment.Change
 		for flag := range strings.FieldsSeq(tt.change) {
