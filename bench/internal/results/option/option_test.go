@@ -73,6 +73,11 @@ func TestAppendSizeIsNamedOnlyWithinHalfTheLimit(t *testing.T) {
 	for _, l := range []option.List{nil, named} {
 		assert.Equal(t, "use append-size=4MiB", l.Instruction(parseKey("append-size=4MiB"), limits))
 	}
+	for size, want := range map[string]bool{"2MiB": true, "4MiB": false} {
+		limits["append-size"] = size
+		_, ok := named.AsOption("append-size", limits)
+		assert.Equal(t, want, ok, size)
+	}
 }
 
 func TestClamp(t *testing.T) {

@@ -51,13 +51,14 @@ func (l List) SettingKeys(key string) []string {
 }
 
 // AsOption returns the option's key and value that give a setting its value in a configuration. ok is false if
-// --set accepts no such option.
+// --set accepts no such option, or if the value is unsafe under the option's name.
 func (l List) AsOption(key string, config map[string]string) (f param.Field, ok bool) {
 	o, _ := l.For(key, config)
 	named, isNamed := l.Named(o.Name)
 	value, err := o.Parse(o.ValueOf(key, config))
 	name := o.Name + strings.TrimPrefix(key, setting.NameOf(key))
-	return param.Field{Name: name, Value: value}, isNamed && slices.Equal(named.Settings, o.Settings) && err == nil
+	ok = isNamed && slices.Equal(named.Settings, o.Settings) && err == nil
+	return param.Field{Name: name, Value: value}, ok && !reliesOnSplitting(param.NewField(key, config[key]), config)
 }
 
 // Parse checks a value of the option, and returns it as a plain number in the option's unit. A size or a time may
