@@ -24,8 +24,15 @@ func TestExplainLeadsToListOfOption(t *testing.T) {
 		{"hashicorp-raft", "append-count=256 batch-count=256 inflight-messages=8", ""},
 		{"hashicorp-raft", "lanes=shared", ""},
 		{"openraft-0.9", "append-count=1200", ""}, // its appends are not split
+		{"openraft-0.9 --events=join+at+1ms --chunk-size 256KiB", "chunk-size=1MiB", ""},
+		{"etcd-raft --chunking fragment --append-size 256KiB", "append-size=1MiB", ""},
+		{"etcd-raft --max-message-size 64MiB", "max-message-size=4MiB", ""},
 	} {
-		r := parseRequest(t, strings.Fields("--explain --preset "+tt.flags)...)
+		args := strings.Fields("--explain --preset " + tt.flags)
+		for i := range args {
+			args[i] = strings.ReplaceAll(args[i], "+", " ")
+		}
+		r := parseRequest(t, args...)
 		change := experiment.Change{Role: setting.RoleTuning}
 		for field := range strings.FieldsSeq(tt.change) {
 			key, value, _ := strings.Cut(field, "=")

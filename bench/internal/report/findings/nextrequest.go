@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/option"
 	"raftlab/bench/internal/results/param"
 	"raftlab/bench/internal/results/request"
 	"raftlab/internal/xslices"
@@ -61,15 +62,21 @@ func ListRequest(r request.Request, baseline, v *results.Variant) (list request.
 	if o.Max > 0 {
 		further = min(further, o.Max)
 	}
-	// Without a backlog, the list would not show that larger appends exceed the message-size limit.
-	limitsAppends := slices.ContainsFunc(o.Settings, func(name string) bool {
-		return slices.Contains(param.AppendLimits, name)
-	})
-	mayStall := limitsAppends && further > to.Mean() && v.LeaderHas(param.ChunkingNone)
-	if mayStall || further == 0 || further == to.Mean() {
+	if mayStall(o, v, further > to.Mean()) || further == 0 || further == to.Mean() {
 		return r, false
 	}
 	next.Explain = false
 	next = next.WithSetting(param.Topology.Name, param.TopologySimulated.Value)
 	return next.WithOption(to.Name, from.Value, to.Value, strconv.FormatFloat(further, 'f', -1, 64)), true
+}
+
+// mayStall reports whether a further step of an option may allow an oversized message. A list would not show that,
+// because its load may have no backlog, and because raftkv splits or shortens what a library would send whole.
+func mayStall(o option.Option, v *results.Variant, isRaised bool) bool {
+	has := func(name string) bool { return slices.Contains(o.Settings, name) }
+	if !isRaised {
+		return has(param.MaxMessageSize.Name)
+	}
+	isUnsplit := v.LeaderHas(param.ChunkingNone)
+	return has(param.AppendSize.Name) || isUnsplit && (has(param.AppendCount.Name) || has(param.ChunkSize.Name))
 }
