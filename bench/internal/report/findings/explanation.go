@@ -34,6 +34,9 @@ var changeKinds = []struct {
 
 const costOfTimeout = "slows a real failover"
 
+const foreignElection = "These results may not apply to your software: the baseline had an election, " +
+	"and the preset's elections are raftkv's."
+
 // OfExplanation words the run of --explain.
 func OfExplanation(r *report.Report) report.Findings {
 	result := &r.Answer.Results[0]
@@ -63,10 +66,23 @@ func OfExplanation(r *report.Report) report.Findings {
 	default: // the usual words say why nothing can be ranked
 		return f
 	}
+	if hasForeignElection(r) {
+		text, remarks = foreignElection, append([]string{text}, remarks...)
+	}
 	f.Results[0] = doc.Conclusion{Text: text, Remarks: xslices.Without(remarks, "")}
 	f.Tables = []doc.Table{t}
 	f.Lead = doc.InFull(t)
 	return f
+}
+
+// hasForeignElection reports whether the baseline had a needless election under a preset whose options lack a timeout.
+func hasForeignElection(r *report.Report) bool {
+	baseline := &r.Run.Variants[0]
+	options := results.OptionsOf(r.Run.Presets)
+	_, hasTimeout := options.For(param.ElectionTicks.Name, baseline.Config)
+	hasElection := func(t *results.Trial) bool { return baseline.HasNeedlessElection(t.Counters) }
+	return len(options) > 0 && !hasTimeout &&
+		slices.ContainsFunc(r.Run.TrialsOf(baseline.ID, results.TrialMeasured), hasElection)
 }
 
 // changeOf returns the settings in which a variant differs from the baseline, with their notes.

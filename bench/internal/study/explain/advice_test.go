@@ -239,7 +239,8 @@ func TestAdviceCanBeFollowed(t *testing.T) {
 			system: system{
 				flags: "preset=hashicorp-raft " + stall, calms: "election-ticks=40", gains: gains{"election-ticks=40": 2},
 			},
-			want: "No option was shown to help.",
+			want: "These results may not apply to your software: the baseline had an election, " +
+				"and the preset's elections are raftkv's. No option was shown to help.",
 		},
 		"an election timeout in ticks": {
 			system: system{flags: "preset=etcd-raft " + stall, calms: "election-ticks=40"},
