@@ -30,14 +30,15 @@ func checkAdviceIsSafe(t *testing.T, run *results.Run, result *answer.Result) {
 }
 
 // checkJoinAfterBacklog runs the settings of a variant at a low rate, while a node joins. It has to fetch a log
-// of tiny values that exceeds the message-size limit, so its appends are full and have the most framing.
+// of tiny values that fills an append or exceeds the message-size limit, so its appends have the most framing.
 func checkJoinAfterBacklog(t *testing.T, explained *results.Run, v *results.Variant) {
 	t.Helper()
 	const (
-		valuesPerLimit = 16384 // more would take too long to write
+		valuesPerLimit = 16384 // more would take too long to write, and exceed the retained entries
 		minOverhead    = 16    // the bytes of an entry besides its value
 	)
-	limit := param.MaxMessageSize.Of(v.Config)
+	limit := min(param.MaxMessageSize.Of(v.Config), param.AppendSize.Of(v.Config))
+	require.Positive(t, limit)
 	valueSize := min(max(1, limit/valuesPerLimit), param.ValueSize.Of(v.Config).Max())
 	req := findings.NextRequest(explained.Request, v).
 		Without("clients").
