@@ -37,7 +37,11 @@ func TestNamesFromOtherSoftware(t *testing.T) {
 			{"run", experimentFile(t, "name: x\nfixed: {"+name+": 1}\n")},
 		} {
 			_, _, stderr := raftbench(t.Context(), args...)
-			assert.Contains(t, stderr, strings.ReplaceAll(want, "--", ""), args)
+			if args[1] == "--set" && name == "MaxSizePerMsg" { // a preset has this option
+				assert.Contains(t, stderr, "requires --preset etcd-raft; otherwise use append-size")
+			} else {
+				assert.Contains(t, stderr, strings.ReplaceAll(want, "--", ""), args)
+			}
 		}
 	}
 }

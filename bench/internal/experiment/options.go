@@ -49,15 +49,17 @@ func (e *Experiment) canonicalFlag(key, value string) (string, error) {
 // unknownOptionError returns the error for a name that is an option of another preset, or resembles one of the
 // experiment's. For other names, it returns nil.
 func (e *Experiment) unknownOptionError(name string) error {
-	var flags []string
+	var flags, settings []string
 	for _, presetName := range PresetNames() {
 		p, _ := LoadPreset(presetName, e.targets) // a test loads all that are built in
-		if _, ok := p.Options.Named(name); ok {
+		if o, ok := p.Options.Named(name); ok {
 			flags = append(flags, "--preset "+presetName)
+			settings = o.Settings
 		}
 	}
 	if len(flags) > 0 {
-		return fmt.Errorf("%s is an option of other software, so it requires %s", name, humanize.Alternatives(flags))
+		return fmt.Errorf("%s is an option of other software, so it requires %s; otherwise use %s",
+			name, humanize.Alternatives(flags), humanize.List(settings))
 	}
 	options := e.options().Names()
 	hint := cli.DidYouMean(name, slices.AppendSeq(slices.Clone(options), maps.Keys(new(e.defaultSettings()).Map())))
