@@ -91,7 +91,9 @@ func TestExplainNamesTheKnownRemedy(t *testing.T) {
 		"a stalling disk": {
 			flags:  "--preset etcd --preset one-data-center --disk-delay 4500us --rate 50 --keys 10 -d 5s --warmup 100ms",
 			events: "stall-disk leader at 1s for 2s",
-			want:   `To avoid the election, raise --election-timeout from 1000 to 4000 ms\. That [^.]*slows a real failover`,
+			// The time of the election is random, and decides whether so many puts fail that the baseline is excluded.
+			want: `(To avoid the election, raise --election-timeout from 1000 to |works with --election-timeout=)4000 ms\. ` +
+				`[^.]*slows a real failover`,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
