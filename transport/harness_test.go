@@ -250,25 +250,7 @@ type testServer struct {
 	restart   func() *testServer // only for servers from startPairInMemory
 	network   *simnet.Network    // likewise
 	wire      *wireStats
-	logs      *logBuffer
-}
-
-// logBuffer collects log output. It is safe for concurrent use.
-type logBuffer struct {
-	mu sync.Mutex
-	b  bytes.Buffer
-}
-
-func (l *logBuffer) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.b.Write(p)
-}
-
-func (l *logBuffer) count(text string) int {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return bytes.Count(l.b.Bytes(), []byte(text))
+	logs      *testutil.LogBuffer
 }
 
 func startServer(t testing.TB, id uint64, cfg Config) *testServer {
@@ -285,7 +267,7 @@ func startServerAt(t testing.TB, node *fakeNode, cfg Config, address string) *te
 
 func startServerOn(t testing.TB, node *fakeNode, cfg Config, l net.Listener) *testServer {
 	t.Helper()
-	s := &testServer{fakeNode: node, address: l.Addr().String(), wire: new(wireStats), logs: new(logBuffer)}
+	s := &testServer{fakeNode: node, address: l.Addr().String(), wire: new(wireStats), logs: new(testutil.LogBuffer)}
 	cfg = cfg.withDefaults()
 	cfg.Logger = slog.New(slog.NewTextHandler(s.logs, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	window := int32(cmp.Or(cfg.GRPCWindow, 1<<20))

@@ -28,8 +28,8 @@ func startPairBehindFirewall(t *testing.T, cfg Config) (a, b *testServer, wall *
 // assertSilenceIsExplained checks the errors in the log, which are also those of the peer's status.
 func assertSilenceIsExplained(t *testing.T, s *testServer, wall *testutil.Firewall) {
 	t.Helper()
-	assert.NotZero(t, s.logs.count("the peer at "+wall.Addr().String()+" stopped acknowledging packets"))
-	assert.Zero(t, s.logs.count(net.ErrClosed.Error()))
+	assert.NotZero(t, s.logs.Count("the peer at "+wall.Addr().String()+" stopped acknowledging packets"))
+	assert.Zero(t, s.logs.Count(net.ErrClosed.Error()))
 }
 
 // Dead connections are replaced before HTTP/2 pings would detect them.

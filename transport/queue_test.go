@@ -79,7 +79,7 @@ func TestBrokenConnectionFreesTheQueue(t *testing.T) {
 	for i := range 5 { // three fit
 		l.enqueue(appendMessage(uint64(i), 400))
 	}
-	assert.Equal(t, 1, s.logs.count("send queue is full"))
+	assert.Equal(t, 1, s.logs.Count("send queue is full"))
 	assert.ErrorIs(t, l.sendLoop(t.Context(), brokenSender{}), io.EOF)
 	assert.Zero(t, l.queue.bytes.Load())
 }

@@ -68,7 +68,7 @@ func TestRejectionLogIsRateLimited(t *testing.T) {
 		_, err = stream.Recv()
 		assert.Error(t, err, "an empty offer was accepted")
 	}
-	n := b.logs.count("rejected")
+	n := b.logs.Count("rejected")
 	assert.Equal(t, 1, n, "log lines")
 }
 

@@ -1,13 +1,10 @@
 package node
 
 import (
-	"bytes"
 	"io"
-	"log/slog"
 	"net/http"
 	_ "net/http/pprof"
 	"slices"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -147,23 +144,13 @@ func TestDebugPort(t *testing.T) {
 	require.Greater(t, later.GetAllocatedObjects(), u.GetAllocatedObjects(), "later usage is %v", later)
 }
 
-// rejectionCounter counts the log lines about rejected connections.
-type rejectionCounter struct{ atomic.Int64 }
-
-func (r *rejectionCounter) Write(line []byte) (int, error) {
-	if bytes.Contains(line, []byte("rejected connections")) {
-		r.Add(1)
-	}
-	return len(line), nil
-}
-
 // A hostile client of the debug port can't flood the log.
 func TestBrokenHTTP2IsLoggedOnce(t *testing.T) {
 	t.Parallel()
-	var logged rejectionCounter
+	var logged testutil.LogBuffer
 	m := startNode(t, 1, func(o *Options) {
 		o.Config.DebugAddr = "127.0.0.1:0"
-		o.Logger = slog.New(slog.NewTextHandler(&logged, nil))
+		o.Logger = logged.Logger()
 	})
 	var clients []*http2.Framer
 	for range 3 {
@@ -178,6 +165,6 @@ func TestBrokenHTTP2IsLoggedOnce(t *testing.T) {
 			_, err = framer.ReadFrame()
 		}
 	}
-	n := logged.Load()
+	n := logged.Count("rejected connections")
 	assert.EqualValues(t, 1, n, "%d lines in the log, want 1", n)
 }

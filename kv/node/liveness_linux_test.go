@@ -2,10 +2,7 @@ package node
 
 import (
 	"context"
-	"log/slog"
 	"net"
-	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -14,16 +11,6 @@ import (
 	"raftlab/internal/testutil"
 )
 
-// deadConnCounter is a log destination that counts the connections that were closed as dead.
-type deadConnCounter struct{ atomic.Int32 }
-
-func (c *deadConnCounter) Write(line []byte) (int, error) {
-	if strings.Contains(string(line), "closing a dead connection") {
-		c.Add(1)
-	}
-	return len(line), nil
-}
-
 // When a firewall drops the connections on which a node forwards, the node replaces them as it does
 // peer connections, rather than waiting for pings to fail.
 func TestDeadForwardingConnectionsAreReplaced(t *testing.T) {
@@ -31,9 +18,9 @@ func TestDeadForwardingConnectionsAreReplaced(t *testing.T) {
 	wall := testutil.NewFirewall(t)
 	leader := startCluster(t, 1, nil)[0]
 	testutil.TCPProxyOn(t, wall, leader.Addr())
-	var dead deadConnCounter
+	var logged testutil.LogBuffer
 	m := addLearner(t, leader, 2, func(o *Options) {
-		o.Logger = slog.New(slog.NewTextHandler(&dead, nil))
+		o.Logger = logged.Logger()
 		o.ClientDial = func(ctx context.Context, _ string) (net.Conn, error) {
 			return new(net.Dialer).DialContext(ctx, "tcp", wall.Addr().String())
 		}
@@ -44,7 +31,9 @@ func TestDeadForwardingConnectionsAreReplaced(t *testing.T) {
 	time.Sleep(300 * time.Millisecond)           // let delayed ACKs arrive: the filter doesn't block retransmissions
 
 	wall.DropState(t)
-	testutil.Eventually(t, "both connections are closed", func() bool { return dead.Load() >= 2 })
+	testutil.Eventually(t, "both connections are closed", func() bool {
+		return logged.Count("closing a dead connection") >= 2
+	})
 	for _, onStream := range []bool{false, true} {
 		testutil.Eventually(t, "writes are forwarded again", func() bool { return <-putAsync(ctx, m, onStream) == nil })
 	}
