@@ -60,6 +60,8 @@ func (w delayedWAL) Write(appends []*raftpb.Message) error {
 	return nil
 }
 
+func (delayedWAL) Reclaimable(uint64) (bytes int64, isLow bool) { return 0, false }
+
 func startDelayedCluster(t *testing.T, d delays) *delayedCluster {
 	t.Helper()
 	c := &delayedCluster{t: t, stalledFor: map[uint64]time.Duration{}}

@@ -42,6 +42,12 @@ type WAL interface {
 	// Release discards the part of the WAL that is covered by the saved snapshot at index. It may
 	// be called concurrently with Write.
 	Release(index uint64) error
+	// Reclaimable reports whether the disk is low on space, and if so, how many bytes Release would free
+	// after a snapshot at index. It is called concurrently and after every write, so it must be cheap.
+	Reclaimable(index uint64) (bytes int64, isLow bool)
+	// HasRoomForSnapshot reports whether a snapshot of size bytes is expected to fit. It is called in the
+	// same way.
+	HasRoomForSnapshot(size int64) bool
 }
 
 // SnapshotFile is a snapshot that is being written to disk. It is used by one goroutine at a time.

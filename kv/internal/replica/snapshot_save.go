@@ -12,8 +12,13 @@ import (
 	"raftlab/kv"
 )
 
-// saveRetryInterval is the time between attempts to save a snapshot during a shortage.
-const saveRetryInterval = 5 * time.Second
+const (
+	// saveRetryInterval is the time between attempts to save a snapshot during a shortage.
+	saveRetryInterval = 5 * time.Second
+	// maxWriteAmplification is how many bytes a snapshot may write for each byte that it frees on a disk that
+	// is low on space, without having to wait for saveRetryInterval.
+	maxWriteAmplification = 8
+)
 
 // isShortage reports whether a snapshot could not be written for lack of disk space or of file
 // descriptors. That says nothing about the content of the disk, so a later attempt may succeed.
@@ -26,6 +31,7 @@ type savedSnapshots struct {
 	lock       chan struct{} // held (full) while a local snapshot is written or any is committed
 	index      atomic.Uint64 // index of the latest snapshot
 	size       atomic.Int64  // kv.Store.Size at that index
+	time       atomic.Int64  // when it was saved, in nanoseconds since core.startTime
 	count      atomic.Uint64 // number of snapshots saved since the start
 	inProgress atomic.Bool   // whether a local snapshot is queued, being written or waiting for a retry
 
@@ -43,9 +49,28 @@ func (r *Replica) SnapshotSaves() *metric.SpanLog { return &r.saved.attempts }
 // after every write to the WAL, because a snapshot may become due, or become possible, after the
 // last write.
 func (r *Replica) maybeSaveSnapshot() {
-	if r.cfg.WAL != nil && r.isSnapshotDue() {
+	if r.cfg.WAL == nil {
+		return
+	}
+	if isWanted := r.isSnapshotDue() || r.needsDiskSpace(); isWanted && r.cfg.WAL.HasRoomForSnapshot(r.store.Size()) {
 		r.SaveSnapshot()
 	}
+}
+
+// needsDiskSpace reports whether the disk is low on space, and a snapshot should free some now.
+//
+// A snapshot that frees enough starts at once, so that it can be complete before the node has to reject
+// writes. A smaller gain, such as that from a few deletes, has to wait, or each write to a nearly full
+// disk would cause a snapshot. If there is no gain, as when the disk is full of live keys, none starts.
+func (r *Replica) needsDiskSpace() bool {
+	released, isLow := r.cfg.WAL.Reclaimable(r.applied.Load())
+	if !isLow {
+		return false
+	}
+	size := r.store.Size()
+	gain := released + r.saved.size.Load() - size
+	sinceSaved := time.Since(r.core.startTime) - time.Duration(r.saved.time.Load())
+	return gain > size/maxWriteAmplification || gain > 0 && sinceSaved >= saveRetryInterval
 }
 
 // isSnapshotDue reports whether a new snapshot would make enough of the data directory obsolete: the
@@ -141,6 +166,7 @@ func (r *Replica) commitSnapshot(file SnapshotFile, index uint64, walBytes int64
 	}
 	r.saved.coveredWALBytes.Store(walBytes)
 	r.saved.index.Store(index)
+	r.saved.time.Store(int64(time.Since(r.core.startTime)))
 	r.saved.count.Add(1)
 
 	if err := r.cfg.WAL.Release(index); err != nil {

@@ -45,10 +45,9 @@ type Disk struct {
 	waitCtx     context.Context // canceled when calls must no longer wait for free space or for faults
 	cancelWaits context.CancelFunc
 
-	space      atomic.Pointer[Space] // the last measurement, without StateSize; never nil after Open
-	lowSpace   atomic.Bool           // see CheckSpace
-	stalled    atomic.Bool           // see Stalled
-	hasBallast atomic.Bool           // see ballastSize
+	measured   atomic.Pointer[measurement] // the last one; never nil after Open
+	stalled    atomic.Bool                 // see Stalled
+	hasBallast atomic.Bool                 // see ballastSize
 
 	snapshotsCreated atomic.Uint64 // numbers the temporary files of snapshots
 

@@ -14,7 +14,15 @@ func (d *Disk) Release(index uint64) error {
 	d.writeMu.Lock()
 	maxSpares := d.retireLocked(index)
 	d.writeMu.Unlock()
-	return d.reclaim(maxSpares)
+	if err := d.reclaim(maxSpares); err != nil || !d.isLowOnSpace() {
+		return err
+	}
+
+	// The node may be rejecting writes, in which case none of them would measure the space that is free now.
+	d.writeMu.Lock()
+	defer d.writeMu.Unlock()
+	d.measureSpaceLocked()
+	return nil
 }
 
 // retireLocked takes the oldest segments out of the WAL as long as they have no entries after index,

@@ -38,14 +38,20 @@ func (w *wal) current() *segment { return &w.segments[len(w.segments)-1] }
 
 // rotateIfFull starts a new segment if the current one has reached its size limit.
 func (w *wal) rotateIfFull() error {
-	limit := w.segmentSize
-	if w.lowSpace {
-		limit /= lowSpaceSegmentDivisor
-	}
-	if w.current().size+int64(len(w.buf)) < limit {
+	if !w.isCurrentFull() {
 		return nil
 	}
 	return w.rotate()
+}
+
+// isCurrentFull reports whether the current segment has reached its size limit. While space is low, the
+// limit is lower, and also applies to the stale bytes of a recycled file.
+func (w *wal) isCurrentFull() bool {
+	size := w.current().size + int64(len(w.buf))
+	if w.lowSpace {
+		return max(size, w.current().fileSize-pageSize) >= w.segmentSize/lowSpaceSegmentDivisor
+	}
+	return size >= w.segmentSize
 }
 
 // rotate syncs the current segment and starts a new one.

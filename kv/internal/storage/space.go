@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 	"math"
+	"slices"
 	"time"
 )
 
@@ -48,14 +49,51 @@ type Space struct {
 // docs/operating.md derives from it how large a disk must be.
 func (s Space) Reserve() int64 { return s.NextSnapshot + s.Unapplied + s.Margin }
 
+// A measurement describes the disk at one moment. It never changes once it is in Disk.measured.
+type measurement struct {
+	space Space // without Options.StateSize
+	// isLow is set if less than another Space.Margin is free above the reserve.
+	isLow bool
+	// closed holds the segments before the current one, oldest first, but only if isLow is set.
+	closed []segment
+	// outdated is closed when the next measurement has replaced this one.
+	outdated chan struct{}
+}
+
 // Space returns the last measurement of the free space, and what it is needed for now. It is safe for
 // concurrent use.
-func (d *Disk) Space() Space {
-	space := *d.space.Load()
+func (d *Disk) Space() Space { return d.withStateSize(d.measured.Load().space) }
+
+func (d *Disk) withStateSize(space Space) Space {
 	applied, unapplied := d.opts.StateSize()
 	space.NextSnapshot = max(space.NextSnapshot, applied)
 	space.Unapplied = unapplied
 	return space
+}
+
+// NextMeasurement returns a channel that is closed once the free space has been measured again. That
+// happens as the WAL grows, in [Disk.CheckSpace], and when [Disk.Release] has freed space that was low.
+// It is safe for concurrent use.
+func (d *Disk) NextMeasurement() <-chan struct{} { return d.measured.Load().outdated }
+
+// Reclaimable returns the size in bytes of the segments that a snapshot at index would release, if space
+// is low. Otherwise isLow is false and bytes is 0. It uses the last measurement, so it never blocks. It
+// is safe for concurrent use.
+func (d *Disk) Reclaimable(index uint64) (bytes int64, isLow bool) {
+	m := d.measured.Load()
+	for _, seg := range m.closed {
+		if seg.maxIndex > index {
+			break
+		}
+		bytes += seg.fileSize
+	}
+	return bytes, m.isLow
+}
+
+// HasRoomForSnapshot reports whether a snapshot of size bytes fits, according to the last measurement.
+// It is safe for concurrent use.
+func (d *Disk) HasRoomForSnapshot(size int64) bool {
+	return withHeadroom(size) <= d.measured.Load().space.Free
 }
 
 // Stalled reports whether a write to the WAL is waiting for free space. It is safe for concurrent
@@ -72,19 +110,30 @@ func (d *Disk) StopWaiting() { d.cancelWaits() }
 // only a new snapshot can free more. It is safe for concurrent use.
 func (d *Disk) CheckSpace() (isLow bool) {
 	if !d.writeMu.TryLock() {
-		return d.lowSpace.Load() // Write takes its own measurements
+		return d.isLowOnSpace() // Write takes its own measurements
 	}
 	defer d.writeMu.Unlock()
-	if d.fatalError() == nil {
-		d.checkSpaceLocked()
+	if d.fatalError() != nil {
+		return d.isLowOnSpace()
 	}
-	return d.lowSpace.Load()
+
+	// No snapshot can release the current segment. The next write would close one that has become too large
+	// for the space that is left, but the node may be rejecting writes.
+	if d.wal.isCurrentFull() && d.wal.current().maxIndex > 0 && d.isLowOnSpace() {
+		if d.tryRotateLocked() != nil {
+			return true // the next call of Write returns the error
+		}
+	}
+	d.checkSpaceLocked()
+	return d.isLowOnSpace()
 }
+
+func (d *Disk) isLowOnSpace() bool { return d.measured.Load().isLow }
 
 // checkSpaceLocked is CheckSpace for callers that hold d.writeMu.
 func (d *Disk) checkSpaceLocked() {
 	d.measureSpaceLocked()
-	if !d.lowSpace.Load() {
+	if !d.isLowOnSpace() {
 		d.removeBallast()
 		return
 	}
@@ -111,16 +160,22 @@ func (d *Disk) MakeRoom(size int64) (missing int64) {
 	return d.missingSpace(size)
 }
 
-// missingSpace applies the rule of snapshotWriter.writeBlock to a whole snapshot. Partially written
-// snapshots count as free, as in [Space].
+// withHeadroom returns the free space that a snapshot needs, by the rule of snapshotWriter.writeBlock.
+func withHeadroom(size int64) int64 {
+	if size <= ballastSize {
+		return size
+	}
+	return size + min(snapshotHeadroom, math.MaxInt64-size)
+}
+
+// missingSpace measures how many bytes are lacking for a snapshot. Partially written snapshots count as
+// free, as in [Space].
 func (d *Disk) missingSpace(size int64) int64 {
 	free, err := d.freeIncludingBallast()
 	if err != nil {
 		return 0 // measureSpaceLocked logs this
 	}
-	if size > ballastSize {
-		size += min(snapshotHeadroom, math.MaxInt64-size)
-	}
+	size = withHeadroom(size)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return max(0, size-min(size, free)-d.partialSnapshotBytes)
@@ -135,17 +190,27 @@ func (d *Disk) shrinkWALLocked() error {
 	}
 
 	maxIndex := d.wal.current().maxIndex
-	isCovered := maxIndex > 0 && maxIndex <= d.latestSnapshot().index
-	mayStall := d.missingSpace(ballastSize) > 0
-	if !isCovered || mayStall {
+	if isCovered := maxIndex > 0 && maxIndex <= d.latestSnapshot().index; !isCovered {
+		return nil
+	}
+	if err := d.tryRotateLocked(); err != nil {
+		return err
+	}
+	d.retireLocked(math.MaxUint64)
+	return d.reclaim(0)
+}
+
+// tryRotateLocked starts a new segment, unless it might have to wait for space to do so. An error is
+// fatal. The caller must hold d.writeMu, and no write may be in progress.
+func (d *Disk) tryRotateLocked() error {
+	if mayStall := d.missingSpace(ballastSize) > 0; mayStall {
 		return nil
 	}
 	if err := d.wal.rotate(); err != nil {
 		return d.fail(err)
 	}
 	d.stalled.Store(false)
-	d.retireLocked(math.MaxUint64)
-	return d.reclaim(0)
+	return nil
 }
 
 // measureSpaceLocked updates the result of [Disk.Space]. The caller must hold d.writeMu.
@@ -159,16 +224,24 @@ func (d *Disk) measureSpaceLocked() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.walBytesAtMeasure = int64(d.wal.bytesWritten.Load())
-	d.space.Store(&Space{
-		Free:         free + min(d.partialSnapshotBytes, math.MaxInt64-free),
-		NextSnapshot: d.snapshot.size,
-		Margin:       minSpaceMargin + d.snapshot.size/8,
-	})
+	m := &measurement{
+		space: Space{
+			Free:         free + min(d.partialSnapshotBytes, math.MaxInt64-free),
+			NextSnapshot: d.snapshot.size,
+			Margin:       minSpaceMargin + d.snapshot.size/8,
+		},
+		outdated: make(chan struct{}),
+	}
 
-	space := d.Space()
-	isLow := space.Free-space.Reserve() < space.Margin
-	d.lowSpace.Store(isLow)
-	d.wal.lowSpace = isLow
+	space := d.withStateSize(m.space)
+	m.isLow = space.Free-space.Reserve() < space.Margin
+	if m.isLow {
+		m.closed = slices.Clone(d.wal.segments[:len(d.wal.segments)-1])
+	}
+	d.wal.lowSpace = m.isLow
+	if previous := d.measured.Swap(m); previous != nil {
+		close(previous.outdated)
+	}
 }
 
 // freeIncludingBallast returns the free space that there would be without the ballast file.

@@ -92,6 +92,36 @@ func TestLowSpaceRemovesSpares(t *testing.T) {
 	requireLog(t, open(t, f.opts), 8, 9, 1, 1, 8)
 }
 
+// While space is low, a recycled segment is closed although it holds little, because its file is large.
+func TestLowSpaceMakesARecycledSegmentReclaimable(t *testing.T) {
+	const segmentSize = 1 << 20
+	f := newTestDir(t)
+	f.opts.SegmentSize = segmentSize
+	f.opts.SnapshotThreshold = segmentSize
+	d := open(t, f.opts)
+	fillSegment := func(index uint64) {
+		m := appendMessage(index, 1, 1, 1, 1, index)
+		m.Entries[0].Data = make([]byte, 2*segmentSize)
+		write(t, d, m)
+	}
+	fillSegment(1)
+	fillSegment(2)
+	saveSnapshot(t, d, 2, 1, "x")
+	require.NoError(t, d.Release(2))
+	write(t, d, appendMessage(3, 1, 1, 1, 1, 3)) // to the file that held entry 1
+	_, isLow := d.Reclaimable(3)
+	require.False(t, isLow)
+
+	f.fs.SetCapacity(24 << 20)
+	for range 2 { // the first finds that space is low
+		require.True(t, d.CheckSpace(), "space is not low")
+	}
+	bytes, _ := d.Reclaimable(2)
+	assert.Zero(t, bytes, "for a snapshot that lacks the segment's entry")
+	bytes, _ = d.Reclaimable(3)
+	assert.Greater(t, bytes, int64(2*segmentSize))
+}
+
 // MakeRoom removes every segment that the snapshot covers, but no later entry, and not the hard state.
 func TestMakeRoom(t *testing.T) {
 	const capacity, last = 100 << 20, 9
@@ -141,6 +171,7 @@ func TestReserveCoversTheNextSnapshot(t *testing.T) {
 // free, or the node would reject writes although it has room for them.
 func TestBallastCountsAsFree(t *testing.T) {
 	f := newTestDir(t)
+	f.opts.SegmentSize = 64 << 20 // or the node would also start a new segment
 	f.withDisk(func(d *storage.Disk) {
 		write(t, d, appendMessage(1, 1, 1, 1, 1, 1))
 		f.fs.SetCapacity(31 << 20)
