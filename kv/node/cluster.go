@@ -38,6 +38,7 @@ type clusterService struct {
 	forwarder   *forward.Forwarder
 	status      func(context.Context) (*clusterv1.StatusResponse, error) // collects the node's status
 	activity    func(since time.Time) *clusterv1.Activity
+	waitForRoom func(context.Context)
 	errors      rpcerror.Translator
 	leaderWait  time.Duration // how long a change waits for a leader that it can be forwarded to
 }

@@ -37,12 +37,24 @@ func (d *nodeDialer) describe(ctx context.Context, id uint64, address string) (*
 
 // status calls Status on the node at a client address; see nodeDialer.options for id.
 func (d *nodeDialer) status(ctx context.Context, id uint64, address string) (*clusterv1.StatusResponse, error) {
+	return d.callStatus(ctx, id, address, &clusterv1.StatusRequest{})
+}
+
+// statusWithRoom is like status, but waits while that node is full. A node of an older release doesn't
+// wait.
+func (d *nodeDialer) statusWithRoom(ctx context.Context, id uint64, address string) (*clusterv1.StatusResponse, error) {
+	return d.callStatus(ctx, id, address, &clusterv1.StatusRequest{WaitForRoom: true})
+}
+
+func (d *nodeDialer) callStatus(
+	ctx context.Context, id uint64, address string, req *clusterv1.StatusRequest,
+) (*clusterv1.StatusResponse, error) {
 	conn, err := dial.To(address, d.options(id)...)
 	if err != nil {
 		return nil, err
 	}
 	defer conn.Close() //nolint:errcheck // fails only if it is already closed
-	return clusterv1.NewClusterClient(conn).Status(ctx, &clusterv1.StatusRequest{})
+	return clusterv1.NewClusterClient(conn).Status(ctx, req)
 }
 
 // options returns the options for connecting to the client port of another node. With TLS, that

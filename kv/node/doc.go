@@ -35,7 +35,7 @@
 // # Resource limits
 //
 // A node has one limit for the memory of all requests and responses in flight (memory.go). It
-// rejects writes before it runs out of memory or disk space (process.go, capacity.go).
+// rejects writes before it runs out of memory or disk space (process.go, capacity*.go).
 //
 // # Profiling
 //

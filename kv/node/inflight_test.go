@@ -201,7 +201,12 @@ func TestWaitingUploadsAreBounded(t *testing.T) {
 
 // A call for which there is no room is rejected as not applied, whether it is unary or a stream.
 func TestCallsAboveTheLimitAreRejected(t *testing.T) {
-	m := startWithSmallLimit(t)
+	var logged testutil.LogBuffer
+	m := startCluster(t, 1, func(o *Options) {
+		withSmallLimit(o)
+		o.Logger = logged.Logger()
+	})[0]
+	m.limiter.SetStallTimeout(time.Hour)
 	ctx := testutil.Context(t)
 	streamsCtx, closeStreams := context.WithCancel(ctx)
 	defer closeStreams()
@@ -211,6 +216,7 @@ func TestCallsAboveTheLimitAreRejected(t *testing.T) {
 		}
 	}
 	require.NotZero(t, m.limiter.Stats().Rejections)
+	assert.NotZero(t, logged.Count("exceed their share of memory-limit"))
 	err := putValue(ctx, m.kv, make([]byte, 15<<10))
 	kvtest.RequireStatus(t, err, codes.ResourceExhausted, notApplied, "memory-limit")
 	requireWritesProceed(t, m)

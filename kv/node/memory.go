@@ -3,7 +3,10 @@ package node
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"time"
+
+	"golang.org/x/time/rate"
 
 	"raftlab/kv"
 	"raftlab/kv/internal/inflight"
@@ -62,7 +65,8 @@ func (m replicaMemory) ReleaseViews()     { m.pager.ReleaseAll() }
 
 // newLimiter returns the limiter for requests and responses in flight. They get an eighth of the
 // memory, which leaves room for the copies that a request has while it is decoded and proposed.
-func newLimiter(cfg Config) *inflight.Limiter {
+func newLimiter(cfg Config, log *slog.Logger) *inflight.Limiter {
+	rejectionLog := rate.Sometimes{Interval: replica.LimitLogInterval}
 	window := cfg.clientStreamWindow()
 	if window == 0 {
 		window = maxEstimatedWindow
@@ -73,6 +77,9 @@ func newLimiter(cfg Config) *inflight.Limiter {
 		MaxRequestSize: int64(cfg.MaxRequestSize),
 		WriteBuffer:    cfg.serverWriteBuffer(),
 		StreamWorkers:  int64(cfg.StreamWorkers),
+		OnReject: func() {
+			rejectionLog.Do(func() { log.Warn("rejecting requests", "reason", inflight.ErrOverloaded) })
+		},
 	})
 }
 

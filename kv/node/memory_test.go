@@ -53,7 +53,8 @@ func putKeys(t *testing.T, m *testNode, count int) {
 }
 
 func TestMemoryPressure(t *testing.T) {
-	members := startStableCluster(t, 2, nil)
+	var logged testutil.LogBuffer
+	members := startStableCluster(t, 2, func(o *Options) { o.Logger = logged.Logger() })
 	leader := members[0]
 	ctx := testutil.Context(t)
 	scan := func(token []byte) ([]byte, error) {
@@ -78,6 +79,8 @@ func TestMemoryPressure(t *testing.T) {
 	assert.Contains(t, leader.fetchStatus(ctx, t).GetWriteRejection(), "delete keys or raise memory-limit")
 	_, err = leader.kv.Put(ctx, &kvv1.PutRequest{Key: []byte("k")})
 	kvtest.RequireStatus(t, err, codes.ResourceExhausted, notApplied, "memory is full")
+	assert.EqualValues(t, 1, totalCounters(t, leader)["memory_limit_reached"])
+	assert.Equal(t, 1, logged.Count(`msg="rejecting writes" node=1 reason="memory is full`))
 	_, err = scan(outdated)
 	kvtest.RequireStatus(t, err, codes.FailedPrecondition, notApplied, "ended the scan to free memory")
 	_, err = scan(current)
@@ -142,7 +145,7 @@ func TestRejectionNamesASnapshotThatHoldsMemory(t *testing.T) {
 	leftover := make([]byte, 32<<20) // stands for what a timer of an earlier test holds
 	fillMemory(t)
 	testutil.Eventually(t, "a full node that is saving", func() bool {
-		return m.replica.HoldsSnapshot() && m.capacity.check(0) != nil
+		return m.replica.HoldsSnapshot() && m.capacity.admit(0) != nil
 	})
 	runtime.KeepAlive(leftover)
 	runtime.GC()

@@ -32,6 +32,7 @@ func (n *Node) forEachMetric(status replica.Status, visit func(peer uint64, m me
 		metric.Each(n.disk.Stats(), visitOwn)
 	}
 	metric.Each(memlimit.ReadStats(), visitOwn)
+	metric.Each(n.capacity.counters(), visitOwn)
 	metric.Each(n.limiter.Stats(), visitOwn)
 	metric.Each(n.transport.NodeStats(), visitOwn)
 	if n.certificate != nil {
@@ -62,6 +63,7 @@ func MetricNames() map[string]bool {
 		&replica.Status{}, &replica.Progress{}, &replica.Counters{}, &replica.Histograms{}, &storage.Counters{},
 		&transport.NodeStats{}, &transport.PeerStats{}, &transport.Counters{}, &auth.Expiry{},
 		&forward.Counters{}, &inflight.Stats{}, &memlimit.Stats{}, &kvservice.Histograms{}, &kvservice.Counters{},
+		&capacityCounters{},
 	} {
 		metric.Each(declared, func(m metric.Metric) { isGauge[m.Name] = m.Kind == metric.KindGauge })
 	}

@@ -52,6 +52,7 @@ func eachDeclared(f func(ofPeer bool, m metric.Metric)) {
 		forward.Counters{},
 		inflight.Stats{},
 		memlimit.Stats{},
+		capacityCounters{},
 		storage.Counters{},
 		transport.NodeStats{},
 		auth.Expiry{},

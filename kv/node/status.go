@@ -19,6 +19,9 @@ import (
 // Status implements clusterv1.ClusterServer. It reports only what this node knows, so it works
 // without a leader and never waits for another node.
 func (s *clusterService) Status(ctx context.Context, req *clusterv1.StatusRequest) (*clusterv1.StatusResponse, error) {
+	if req.GetWaitForRoom() {
+		s.waitForRoom(ctx)
+	}
 	resp, err := s.status(ctx)
 	if err != nil {
 		return nil, s.errors.Status(err)
@@ -40,6 +43,16 @@ func (s *clusterService) Status(ctx context.Context, req *clusterv1.StatusReques
 		resp.Activity = s.activity(time.Unix(0, since))
 	}
 	return resp, nil
+}
+
+// waitForRoom returns once the node no longer rejects writes, or ctx is done. It also returns when the
+// node stops, which waits for all RPCs.
+func (n *Node) waitForRoom(ctx context.Context) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stop := context.AfterFunc(n.ctx, cancel)
+	defer stop()
+	n.capacity.waitForRoom(ctx)
 }
 
 // status collects the status of the node's components.
@@ -76,7 +89,7 @@ func (n *Node) status(ctx context.Context) (*clusterv1.StatusResponse, error) {
 	if resp.GetClusterId() == 0 {
 		resp.JoinWaitReason = n.keeper.joinWaitReason()
 	}
-	if err := n.capacity.check(0); err != nil {
+	if _, err := n.capacity.check(0); err != nil {
 		resp.WriteRejection = err.Error()
 	}
 	addPeersToStatus(resp, status, n.transport.PeerStats())

@@ -66,8 +66,12 @@ func TestSettingsThatNeedNoParticularLoad(t *testing.T) {
 // A report can name the setting behind each limit that the nodes count.
 func TestEvidenceOfLimits(t *testing.T) {
 	evidence := new(Matrix).Evidence()
-	evidence["congestion window"] = []string{"congestion_window_reached"} // the limit without a setting
-	evidence["client window"] = []string{"client_window_reached"}         // the limit with two
+	evidence["client window"] = []string{"client_window_reached"} // the limit with two settings
+	// These limits have no setting.
+	evidence["congestion window"] = []string{"congestion_window_reached"}
+	evidence["disk space"] = []string{"disk_space_reached"}
+	evidence["no quorum with room"] = []string{"quorum_capacity_reached"}
+	evidence["operations in flight"] = []string{"admission_count_reached"}
 	for counter := range node.MetricNames() {
 		// Every log reaches log-retention sooner or later, and nothing waits for that.
 		if strings.HasSuffix(counter, "_reached") && counter != "log_retention_reached" {

@@ -54,6 +54,9 @@ type Config struct {
 	WriteBuffer int
 	// StreamWorkers is the number of the gRPC server's stream workers. Only [Stats] depends on it.
 	StreamWorkers int64
+	// OnReject, if not nil, is called whenever a call or request fails with [ErrOverloaded]. It must be
+	// safe for concurrent use.
+	OnReject func()
 }
 
 // Limiter holds the limit of one node. It is safe for concurrent use. As long as everything fits,
@@ -225,6 +228,9 @@ func (c *Conn) admit(size int64) error {
 	c.rejected.Store(true)
 	c.limiter.rejections.Add(1)
 	c.limiter.rejecting.Record()
+	if onReject := c.limiter.cfg.OnReject; onReject != nil {
+		onReject()
+	}
 	c.limiter.watchForStalls()
 	return ErrOverloaded
 }

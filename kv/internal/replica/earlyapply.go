@@ -7,6 +7,7 @@ import (
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
+	"golang.org/x/time/rate"
 )
 
 // earlyApply lets a leader apply committed entries that are not in its own WAL yet, as TiKV 8.1 can. It is
@@ -67,6 +68,8 @@ type earlyApply struct {
 	// Invariant: the Log has queue[:count], and none of the others. It must get them in order.
 	count int
 	bytes atomic.Int64 // the size of queue[:count]; may be read without the lock
+
+	waitLog rate.Sometimes // see Replica.countEarlyWait
 }
 
 // queuedAppend is a MsgStorageAppend that waits for the WAL.
@@ -124,6 +127,27 @@ func (r *Replica) storeEarly() error {
 		r.core.StoredEarly(next.message, r.diskTime(time.Since(r.core.startTime))-next.diskStart)
 	}
 	return nil
+}
+
+// countEarlyWait counts and logs that the newest append has to wait, if maxEarlyBytes has kept it from
+// becoming early.
+func (r *Replica) countEarlyWait() {
+	e := &r.early
+	if e.count == len(e.queue) || r.core.role != raft.StateLeader {
+		return
+	}
+	limit := r.maxEarlyBytes()
+	setting := "log-retention"
+	counter := &r.core.counters.EarlyRetentionReached
+	if uint64(limit) < r.core.cfg.LogSize {
+		setting = "memory-limit"
+		counter = &r.core.counters.EarlyMemoryReached
+	}
+	*counter++
+	e.waitLog.Do(func() {
+		r.cfg.Logger.Warn("writes are waiting for the WAL despite raft-loop=early-apply; check the disk, or raise the limit",
+			"limit", setting, "max_unwritten_bytes", limit)
+	})
 }
 
 // StoredEarly reports that the log has a MsgStorageAppend that is not durable yet, after it has waited

@@ -11,6 +11,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/raft/v3/raftpb"
+
+	"raftlab/internal/testutil"
 )
 
 // earlyCluster returns three voters and a learner that apply early. Node 1 leads.
@@ -139,16 +141,25 @@ func TestEarlyApplyIsBoundedAndResumes(t *testing.T) {
 	const limit = 10 * appendMemoryOverhead
 	for name, setLimit := range map[string]func(*testNode){
 		"log-retention": func(n *testNode) { n.core.cfg.LogSize = limit },
-		"memory":        func(n *testNode) { n.cfg.Memory = availableMemory{bytes: 2 * limit} },
+		"memory-limit":  func(n *testNode) { n.cfg.Memory = availableMemory{bytes: 2 * limit} },
 	} {
 		t.Run(name, func(t *testing.T) {
 			env, leader := earlyCluster(t)
 			setLimit(leader)
+			var logged testutil.LogBuffer
+			leader.cfg.Logger = logged.Logger()
 			for range 20 {
 				leader.propose(1)
 				env.runWithoutDisks(1)
 			}
 			assert.InDelta(t, 5, len(env.acked), 1, "each write takes an append, and so does its commit")
+			waits := map[string]uint64{
+				"log-retention": leader.core.counters.EarlyRetentionReached,
+				"memory-limit":  leader.core.counters.EarlyMemoryReached,
+			}
+			assert.EqualValues(t, 20-len(env.acked), waits[name], "the writes that wait")
+			assert.Equal(t, waits[name], waits["log-retention"]+waits["memory-limit"])
+			assert.NotZero(t, logged.Count("limit="+name))
 
 			for range 20 {
 				for len(leader.appends) > 2 {

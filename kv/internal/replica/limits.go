@@ -2,11 +2,16 @@ package replica
 
 import (
 	"slices"
+	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 )
 
 // This file counts when a limit binds: when something has to wait or to be split because of it.
+
+// LimitLogInterval is the minimum time between two log lines about the same limit. Clients retry a
+// rejection silently, so a limit that rejects or stops their writes is logged as well as counted.
+const LimitLogInterval = 10 * time.Second
 
 // countBatch counts the limit, if any, that made the first n writes of the queue a batch.
 func (c *core) countBatch(s batchState, n int) {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
+	"golang.org/x/time/rate"
 
 	"raftlab/internal/metric"
 	"raftlab/kv"
@@ -59,7 +60,10 @@ type Replica struct {
 	admittedBytes     atomic.Int64  // size of their commands
 	overloaded        metric.Recent // admit has failed
 	bytesRejections   atomic.Uint64 // admit has failed because of Config.AdmissionBytes
+	opsRejections     atomic.Uint64 // admit has failed because of Config.AdmissionOps
 	uncontendedStreak atomic.Int64  // consecutive requests admitted while no other was in flight
+
+	overloadLog rate.Sometimes
 
 	wg       sync.WaitGroup
 	started  atomic.Bool
@@ -95,6 +99,9 @@ func New(cfg Config, log Log, store *kv.Store) (*Replica, error) {
 		saved:      savedSnapshots{lock: make(chan struct{}, 1)},
 		quit:       make(chan struct{}),
 		done:       make(chan struct{}),
+
+		overloadLog: rate.Sometimes{Interval: LimitLogInterval},
+		early:       earlyApply{waitLog: rate.Sometimes{Interval: LimitLogInterval}},
 	}
 	r.applied.Store(store.State().Index)
 	r.saved.index.Store(store.State().Index)
@@ -254,8 +261,13 @@ func (r *Replica) admit(ops, bytes int64) error {
 		if tooManyBytes {
 			r.bytesRejections.Add(1)
 		}
-		return fmt.Errorf("%w: %d operations (%d bytes) are in flight; the limits are %d operations and admission-bytes=%d",
+		if tooManyOps {
+			r.opsRejections.Add(1)
+		}
+		err := fmt.Errorf("%w: %d operations (%d bytes) are in flight; the limits are %d operations and admission-bytes=%d",
 			ErrOverloaded, totalOps-ops, totalBytes-bytes, r.cfg.AdmissionOps, r.cfg.AdmissionBytes)
+		r.overloadLog.Do(func() { r.cfg.Logger.Warn("rejecting requests", "reason", err) })
+		return err
 	}
 
 	if totalOps == ops {
@@ -428,6 +440,7 @@ func (r *Replica) Status(ctx context.Context) (Status, error) {
 	s.AdmittedOps = uint64(max(0, r.admittedOps.Load()))
 	s.AdmittedBytes = uint64(max(0, r.admittedBytes.Load()))
 	s.Counters.AdmissionBytesReached = r.bytesRejections.Load()
+	s.Counters.AdmissionOpsReached = r.opsRejections.Load()
 	s.Overloaded = r.overloaded.Occurred()
 	s.Counters.CommandsApplied = r.commandsApplied.Load()
 	s.Counters.LeaseReads += r.leaseReads.Load()

@@ -305,7 +305,9 @@ func TestFollowerLimits(t *testing.T) {
 
 // Requests that exceed a limit are rejected, and leave nothing counted as admitted.
 func TestAdmissionLimits(t *testing.T) {
+	var logged testutil.LogBuffer
 	_, all := startReplicas(t, 1, func(c *Config) {
+		c.Logger = logged.Logger()
 		c.AdmissionOps = 2
 		c.AdmissionBytes = 1000
 	})
@@ -325,6 +327,10 @@ func TestAdmissionLimits(t *testing.T) {
 	_, err = read(r, "key")
 	assert.ErrorIs(t, err, ErrOverloaded, "a read above AdmissionOps")
 	r.admittedOps.Add(-2)
+	status, err := r.Status(t.Context())
+	require.NoError(t, err)
+	assert.EqualValues(t, 2, status.Counters.AdmissionOpsReached)
+	assert.NotZero(t, logged.Count(`msg="rejecting requests" reason="overloaded`))
 	assert.Zero(t, r.admittedOps.Load())
 	assert.Zero(t, r.admittedBytes.Load())
 }

@@ -110,6 +110,9 @@ type Counters struct {
 	InflightReadRoundsReached uint64 `counter:"inflight_read_rounds_reached" usage:"ReadIndex rounds that inflight-read-rounds delayed"`
 	LogRetentionReached       uint64 `counter:"log_retention_reached" usage:"compactions of a log that exceeded log-retention"`
 	AdmissionBytesReached     uint64 `counter:"admission_size_reached" usage:"requests rejected because of admission-bytes"`
+	AdmissionOpsReached       uint64 `counter:"admission_count_reached" usage:"requests rejected because too many operations were in flight"`
+	EarlyRetentionReached     uint64 `counter:"early_apply_retention_reached" usage:"appends that had to wait for the leader's WAL despite raft-loop=early-apply, because log-retention limits how far it can be behind"`
+	EarlyMemoryReached        uint64 `counter:"early_apply_memory_reached" usage:"appends that had to wait for the leader's WAL despite raft-loop=early-apply, because too little of memory-limit was available"`
 }
 
 // visitProgress calls f with the progress of each node. It does nothing unless this node is the

@@ -32,10 +32,17 @@ func (r *Replica) startAppend(m *raftpb.Message, snapshot *kv.View) error {
 			work.snapshots = append(work.snapshots, snapshot)
 		}
 	})
-	if r.core.cfg.Loop.appliesEarly {
-		r.early.push(m, timing.diskStart)
+	if !r.core.cfg.Loop.appliesEarly {
+		return nil
 	}
-	return r.storeEarly()
+	r.early.push(m, timing.diskStart)
+	if err := r.storeEarly(); err != nil {
+		return err
+	}
+	if len(m.GetEntries()) > 0 {
+		r.countEarlyWait()
+	}
+	return nil
 }
 
 // diskTime reads Config.DiskClock, or returns now if there is none.

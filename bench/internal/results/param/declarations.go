@@ -76,8 +76,13 @@ var AppendLimits = []string{AppendSize.Name, AppendCount.Name}
 
 var limitByCounter = func() map[string]string {
 	limits := map[string]string{
-		"congestion_window_reached": "congestion window", // it has no setting
-		"client_window_reached":     "client window",     // it depends on both grpc-window and memory-limit
+		// These have no setting.
+		"congestion_window_reached": "congestion window",
+		"disk_space_reached":        "disk space",
+		"quorum_capacity_reached":   "no quorum with room",
+		"admission_count_reached":   "operations in flight",
+		// This one depends on both grpc-window and memory-limit.
+		"client_window_reached": "client window",
 	}
 	for _, d := range declarations {
 		for _, counter := range d.limit {

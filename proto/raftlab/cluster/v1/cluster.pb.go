@@ -716,8 +716,10 @@ type StatusRequest struct {
 	WithStateHash bool `protobuf:"varint,1,opt,name=with_state_hash,json=withStateHash,proto3" json:"with_state_hash,omitempty"`
 	// If positive, also report the activity since this time on the node's clock.
 	ActivitySinceUnixNanos int64 `protobuf:"varint,2,opt,name=activity_since_unix_nanos,json=activitySinceUnixNanos,proto3" json:"activity_since_unix_nanos,omitempty"`
-	unknownFields          protoimpl.UnknownFields
-	sizeCache              protoimpl.SizeCache
+	// If the node would report a write_rejection, respond only once it has room again.
+	WaitForRoom   bool `protobuf:"varint,3,opt,name=wait_for_room,json=waitForRoom,proto3" json:"wait_for_room,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StatusRequest) Reset() {
@@ -762,6 +764,13 @@ func (x *StatusRequest) GetActivitySinceUnixNanos() int64 {
 		return x.ActivitySinceUnixNanos
 	}
 	return 0
+}
+
+func (x *StatusRequest) GetWaitForRoom() bool {
+	if x != nil {
+		return x.WaitForRoom
+	}
+	return false
 }
 
 type StatusResponse struct {
@@ -1489,10 +1498,11 @@ const file_raftlab_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x1aTransferLeadershipResponse\x12\x1b\n" +
 	"\tleader_id\x18\x01 \x01(\x04R\bleaderId\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x120\n" +
-	"\x06leader\x18\x03 \x01(\v2\x18.raftlab.kv.v1.NotLeaderR\x06leader\"r\n" +
+	"\x06leader\x18\x03 \x01(\v2\x18.raftlab.kv.v1.NotLeaderR\x06leader\"\x96\x01\n" +
 	"\rStatusRequest\x12&\n" +
 	"\x0fwith_state_hash\x18\x01 \x01(\bR\rwithStateHash\x129\n" +
-	"\x19activity_since_unix_nanos\x18\x02 \x01(\x03R\x16activitySinceUnixNanos\"\xc3\t\n" +
+	"\x19activity_since_unix_nanos\x18\x02 \x01(\x03R\x16activitySinceUnixNanos\x12\"\n" +
+	"\rwait_for_room\x18\x03 \x01(\bR\vwaitForRoom\"\xc3\t\n" +
 	"\x0eStatusResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x04R\x06nodeId\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x06R\vincarnation\x12\x1d\n" +
