@@ -31,12 +31,18 @@ import (
 // which ends its lease, and lets the others hold an ordinary election. They still wait for their
 // election timeouts, so no promise is broken.
 //
+// Because of its WAL, it takes either step only at a tick at which the lost time has grown. The sum
+// alone says nothing about the present: it outlasts a stall so that the next one adds to it, and the
+// limit falls as soon as the leader's own fsyncs speed up the quorum again. The time lost to
+// connections ends with the next commit.
+//
 // All voters learn of a handover, and pass over that node when they choose a successor. A node that
 // gets leadership back in another handover has therefore learned that the others are no better. It
 // keeps leadership for the rest of handoverMemory, unless writes stop altogether.
 type handover struct {
 	// The fields of this group are reset whenever the node becomes leader.
 	lostToWAL     time.Duration        // by completed writes, less what toleratedLossDivisor forgives
+	pastLoss      time.Duration        // walLoss at the last tick, or at the end of an isolated stall
 	lastProgress  time.Time            // the last tick with a commit, nothing to commit, or no quorum
 	appendsLostAt map[uint64]time.Time // when each peer's connection for appends last failed
 
@@ -97,6 +103,7 @@ func (c *core) isWALStalled() bool { return c.appendMonitor.age(c.now) >= c.cfg.
 // startTerm gives a new leader a clean record.
 func (h *handover) startTerm(now time.Time) {
 	h.lostToWAL = 0
+	h.pastLoss = 0
 	h.lastProgress = now
 	h.appendsLostAt = make(map[uint64]time.Time)
 	if now.Sub(h.startedAt) < minTenure {
@@ -122,10 +129,14 @@ func (c *core) accountForWAL(elapsed time.Duration) {
 	if elapsed > 2*c.cfg.Tick { // ticks were missed, so it was the process that stood still
 		c.appendMonitor.startedAt = c.appendMonitor.startedAt.Add(elapsed)
 	}
+	isIsolated := h.lostToWAL <= 0 // all earlier losses are forgiven
 	h.lostToWAL += max(0, c.appendMonitor.completeWrite(c.now)-schedulingSlack) - elapsed/toleratedLossDivisor
 	// Good times earn no credit, except for the current write, whose excess is yet to be added. Nor do
 	// bad times count for long after they have ended.
 	h.lostToWAL = min(max(h.lostToWAL, -c.appendMonitor.age(c.now)/toleratedLossDivisor), 2*c.walLossLimit())
+	if isIsolated { // the next tick must not take the end of this write for a stall that goes on
+		h.pastLoss = max(h.pastLoss, h.lostToWAL)
+	}
 }
 
 // walLoss returns the time lost to the WAL, including that of its current write.
@@ -147,14 +158,17 @@ func (c *core) checkProgress() {
 	if !isWaiting || !hasQuorum {
 		h.lastProgress = c.now
 	}
+	isLosingTime := c.walLoss() > h.pastLoss
+	h.pastLoss = c.walLoss()
 	if c.transfer != nil || c.rn.BasicStatus().RaftState != raft.StateLeader {
 		return
 	}
 	c.keepFollowersWriting()
 
 	cause := c.holdupCause()
-	isSuspended := cause == causeSlowWAL && c.now.Before(h.keepUntil) && c.appendMonitor.excess(c.now) < maxStallLimit
-	if cause == "" || isSuspended || !c.hasQuorumOf(c.respondsToHeartbeats) {
+	isSuspended := c.now.Before(h.keepUntil) && c.appendMonitor.excess(c.now) < maxStallLimit
+	mayStay := cause == "" || (cause == causeSlowWAL && (!isLosingTime || isSuspended))
+	if mayStay || !c.hasQuorumOf(c.respondsToHeartbeats) {
 		return
 	}
 	// A transfer needs a follower that has the whole log, so it cannot finish if appends are lost.

@@ -171,9 +171,12 @@ var stallsInTurn = []stall{
 func TestLeaderWithSlowerDiskHandsOver(t *testing.T) {
 	const ms, s = time.Millisecond, time.Second
 	for name, load := range testutil.OnlyIfShort(t, map[string]diskLoad{
-		"frozen":            {fsync: steadyDisks(time.Hour, 0, 0), duration: 3 * s},
-		"long stalls":       {fsync: firstDiskStalls(2500*ms, 4*s), duration: 3 * s},
-		"short stalls":      {fsync: firstDiskStalls(500*ms, s), duration: 10 * s},
+		"frozen":       {fsync: steadyDisks(time.Hour, 0, 0), duration: 3 * s},
+		"long stalls":  {fsync: firstDiskStalls(2500*ms, 4*s), duration: 3 * s},
+		"short stalls": {fsync: firstDiskStalls(500*ms, s), duration: 10 * s},
+		"stalls between ticks": {fsync: func(n *testNode, at time.Duration) time.Duration {
+			return firstDiskStalls(80*ms, 100*ms)(n, at+90*ms)
+		}, step: 5 * ms, duration: 4 * s},
 		"10 ms slower":      {fsync: steadyDisks(11*ms, ms, ms), clients: 4, step: ms, duration: 5 * s},
 		"distant followers": {fsync: firstDiskStalls(2500*ms, 4*s), delay: 40 * ms, duration: 8 * s},
 		"transfer fails":    {fsync: steadyDisks(s, 0, 0), dropped: raftpb.MsgTimeoutNow, duration: 8 * s},
@@ -207,6 +210,71 @@ func TestLeaderStaysIfNoOtherWouldBeFaster(t *testing.T) {
 		for _, load.loop = range []string{"async", "early-apply"} {
 			t.Run(name+"/"+load.loop, func(t *testing.T) { assert.Empty(t, load.run(t), "leader changes") })
 		}
+	}
+}
+
+// Node 3 is distant, so the quorum is slower during a stall of the leader's disk than after it. The
+// limit therefore falls below the lost time once the stall has ended.
+func TestOnlyAStallThatLastsOrRecursMovesTheLeader(t *testing.T) {
+	const ms, s = time.Millisecond, time.Second
+	for _, loop := range testutil.FewIfShort(t, []string{"early-apply", "async"}) {
+		load := diskLoad{loop: loop, distant: 3, clients: 1000, step: 10 * ms, interval: 50 * ms, duration: 6 * s}
+		t.Run(loop+"/once", func(t *testing.T) {
+			load.fsync = stallingDisks(stall{node: 1, from: s, until: time.Hour})
+			changes := load.run(t)
+			require.Len(t, changes, 1, "leader changes with a frozen disk")
+
+			// These stalls end before the tick at which a frozen disk is given up, the first just before it.
+			for _, margin := range testutil.FewIfShort(t, []time.Duration{10 * ms, 50 * ms, 150 * ms, 500 * ms}) {
+				until := changes[0].Truncate(100*ms) - margin
+				load.fsync = stallingDisks(stall{node: 1, from: s, until: until})
+				assert.Empty(t, load.run(t), "leader changes after a stall until %v", until)
+			}
+		})
+		t.Run(loop+"/recurring", func(t *testing.T) {
+			load.fsync = firstDiskStalls(2800*ms, 7*s)
+			load.duration = 10 * s
+			changes := load.run(t)
+			require.Len(t, changes, 1, "leader changes")
+			assert.Greater(t, changes[0], 7*s, "the second stall must move the leader")
+		})
+	}
+}
+
+// The stall outlasts the limit, but ends before the transfer fails.
+func TestRecoveredLeaderDoesNotStepDown(t *testing.T) {
+	const ms, s = time.Millisecond, time.Second
+	var hasTried bool
+	load := diskLoad{
+		fsync:    stallingDisks(stall{node: 1, until: 2800 * ms}),
+		dropped:  raftpb.MsgTimeoutNow,
+		onStep:   func(env *testCluster, _ time.Duration) { hasTried = hasTried || env.nodes[0].core.transfer != nil },
+		duration: 8 * s,
+	}
+	assert.Empty(t, load.run(t), "leader changes")
+	assert.True(t, hasTried, "whether the leader has started a transfer")
+}
+
+// The connections for appends fail for a little less than the limit, or for longer.
+func TestOnlyLastingConnectionFailuresMoveTheLeader(t *testing.T) {
+	const ms, s = time.Millisecond, time.Second
+	for length, want := range map[time.Duration]int{1300 * ms: 0, 1900 * ms: 1} {
+		env := formedCluster(t, 3)
+		leader := env.nodes[0]
+		leader.core.cfg.Tick = 100 * ms
+		leader.propose(1)
+		for at := time.Duration(0); at < 8*s; at += leader.core.cfg.Tick {
+			env.now = env.now.Add(leader.core.cfg.Tick)
+			leader.advance()
+			if at >= length {
+				env.tickDropping(raftpb.MsgHup) // is never sent
+				continue
+			}
+			leader.core.ReportAppendsLost(2)
+			leader.core.ReportAppendsLost(3)
+			env.tickDropping(raftpb.MsgApp)
+		}
+		assert.Len(t, env.leaders, 1+want, "terms after failures for %v", length)
 	}
 }
 
