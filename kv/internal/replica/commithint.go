@@ -33,9 +33,9 @@ func isVoteResponse(m *raftpb.Message) bool {
 // since. This is safe by the Log Matching Property: if the local entry has the same index and term,
 // the logs are identical up to that entry.
 //
-// Raft only accepts a commit index from a leader, so the hint is presented as an append from its
-// sender, which Raft is then told to forget as leader. That would abort a campaign, so a candidate
-// first waits for the result of its election.
+// Raft only accepts a commit index from a leader, so the hint is presented as an append, and Raft is
+// then told to forget that leader. That would abort a campaign, so a candidate first waits for the
+// result of its election. The append comes from this node, so that Raft acknowledges it to no peer.
 func (c *core) applyCommitHint() {
 	hint := c.commitHint
 	status := c.rn.BasicStatus()
@@ -54,7 +54,7 @@ func (c *core) applyCommitHint() {
 	// entries that have not reached c.log yet. Step never fails for an append of the current term.
 	_ = c.rn.Step(&raftpb.Message{
 		Type:    raftpb.MsgApp.Enum(),
-		From:    hint.From,
+		From:    new(c.cfg.ID),
 		To:      new(c.cfg.ID),
 		Term:    new(status.GetTerm()),
 		Index:   hint.Commit,

@@ -168,6 +168,7 @@ func newCore(cfg Config, log Log, state kv.State, membership *kvv1.Membership, n
 	status := c.rn.BasicStatus()
 	c.term = status.GetTerm()
 	c.committed = status.GetCommit()
+	c.sent = initialWatermark(cfg.ID, status.HardState)
 	if c.term > 0 {
 		// The node may have heard from a leader just before it restarted.
 		c.noVoteBefore = uint64(cfg.ElectionTicks)

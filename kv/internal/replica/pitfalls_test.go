@@ -339,6 +339,7 @@ func TestForgedAcknowledgments(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			env := formedCluster(t, 3)
+			env.forgesMessages = true
 			leader := env.nodes[0]
 			before := leader.core.committed
 			rejectedBefore := leader.core.counters.MessagesRejected

@@ -97,6 +97,7 @@ type testCluster struct {
 	nodes               []*testNode
 	inFlight            []*raftpb.Message
 	addsAndRemovesNodes bool // whether changeMembership may add and remove nodes
+	forgesMessages      bool // whether nodes may reject a message
 	electionTicks       int
 	partitioned         uint64             // the node that can neither send nor receive, or 0
 	brokenLinks         map[[2]uint64]bool // links that drop messages, as {from, to}
@@ -617,7 +618,7 @@ func (env *testCluster) isCut(m *raftpb.Message) bool {
 // receive passes a message that has crossed the network to its recipient.
 func (env *testCluster) receive(m *raftpb.Message) {
 	to := env.nodes[m.GetTo()-1]
-	if to.core.role == raft.StateLeader && !to.core.sent.covers(m) {
+	if !to.core.sent.covers(m) {
 		env.t.Fatalf("node %d would reject a legitimate message: %s", to.id, raft.DescribeMessage(m, describeEntry))
 	}
 	if m.GetType() != raftpb.MsgSnap {
@@ -703,8 +704,8 @@ func (n *testNode) checkInvariants() {
 		t.Fatalf("node %d regressed from term %d, index %d to term %d, index %d",
 			n.id, n.term, n.index, n.core.term, s.Index)
 	}
-	if n.core.divergentTerm > 0 {
-		t.Fatalf("node %d rejected the leader of term %d although no write was lost", n.id, n.core.divergentTerm)
+	if !n.core.lastRejectionLog.IsZero() && !n.env.forgesMessages {
+		t.Fatalf("node %d rejected a message of a correct peer; its problem is %q", n.id, n.core.problem)
 	}
 	n.term = n.core.term
 	n.index = s.Index

@@ -70,6 +70,16 @@ type sentWatermark struct {
 	readRound uint64 // see readRoundOf
 }
 
+// initialWatermark returns the watermark of a node that starts with the given hard state. It belongs to
+// the first term in which the node cannot have led. What it sent before is unknown, and its log is no
+// bound, because a leader sends entries before it has written them.
+func initialWatermark(id uint64, hs *raftpb.HardState) sentWatermark {
+	if hs.GetVote() == id {
+		return sentWatermark{term: hs.GetTerm() + 1}
+	}
+	return sentWatermark{term: hs.GetTerm()}
+}
+
 // record raises the watermark to cover an outgoing message.
 func (s *sentWatermark) record(m *raftpb.Message) {
 	switch m.GetType() { //nolint:exhaustive // other types are not acknowledged
@@ -101,7 +111,7 @@ func (s *sentWatermark) inTerm(term uint64) sentWatermark {
 }
 
 // covers reports whether an incoming message acknowledges no more than was sent. Messages from
-// earlier terms always pass, because Raft ignores them.
+// earlier terms always pass. This node will never lead those again, so Raft ignores them.
 func (s *sentWatermark) covers(m *raftpb.Message) bool {
 	if m.GetTerm() < s.term {
 		return true
