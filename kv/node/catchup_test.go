@@ -324,6 +324,29 @@ func TestRestartedFollowerGetsANewSnapshot(t *testing.T) {
 	})
 }
 
+// A learner cannot work off its backlog while the load fills its link. The error's remedy must work.
+func TestPromotionNamesItsRemedy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCatchUpCluster(t, 1, 16<<10, "log-retention 64MiB")
+		c.keys = 16
+		promote := func() error {
+			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+			defer cancel()
+			_, err := c.client.ChangeMembership(ctx, []uint64{1, 2}, false)
+			return err
+		}
+		stop := c.load(catchUpLink)
+		c.join(2, catchUpLink)
+		err := promote()
+		stop()
+		require.ErrorContains(t, err, "node 2 has not caught up")
+		require.ErrorContains(t, err, "reduce the write rate")
+
+		defer c.load(catchUpLink / 2)()
+		assert.NoError(t, promote())
+	})
+}
+
 func TestTransferToATrailingFollower(t *testing.T) {
 	const (
 		large           = 16 << 10
@@ -351,7 +374,7 @@ func TestTransferToATrailingFollower(t *testing.T) {
 			sizes: append(slices.Repeat([]int{600}, 20), large, large, large), settings: "append-size 1KiB inflight-messages 1",
 			delay: 100 * time.Millisecond, wantSeconds: 3,
 		},
-		"partitioned": {sizes: lag(3), isPartitioned: true, wantSeconds: 1, wantErr: "nor acknowledged an entry"},
+		"partitioned": {sizes: lag(3), isPartitioned: true, wantSeconds: 1, wantErr: "(1s): check that it is running"},
 		"automatic":   {sizes: lag(3), isAutomatic: true, wantSeconds: 1, wantErr: tooFar + "1s"},
 	} {
 		t.Run(name, func(t *testing.T) {

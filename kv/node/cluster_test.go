@@ -136,6 +136,7 @@ func TestMembershipChangeTimeout(t *testing.T) {
 		&clusterv1.ChangeMembershipRequest{Voters: []uint64{1, 2}})
 	require.NoError(t, shortCtx.Err())
 	kvtest.RequireStatus(t, err, codes.DeadlineExceeded, notApplied, "node 2 has not caught up")
+	assert.ErrorContains(t, err, "it does not respond: check that it is running")
 	// The failed change doesn't block the next one.
 	_, err = members[0].cluster.RemoveNode(ctx, &clusterv1.RemoveNodeRequest{Id: 2})
 	assert.NoError(t, err, "the next change")

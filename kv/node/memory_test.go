@@ -180,7 +180,7 @@ func TestReadsFailWhileTheStoreIsUnloaded(t *testing.T) {
 	putKeys(t, m, 1)
 	m.store.Unload()
 
-	const want = "is loading a snapshot"
+	const want = "loads a snapshot"
 	const stale = kvv1.Consistency_CONSISTENCY_STALE
 	_, err := m.kv.Get(ctx, &kvv1.GetRequest{Key: []byte("000"), Consistency: stale})
 	kvtest.RequireStatus(t, err, codes.Unavailable, notApplied, want)

@@ -48,7 +48,7 @@ func (k *membershipKeeper) reconcileVoters(
 			if peer.NearlyCaughtUp {
 				err = cmp.Or(change(replica.Promote(peer.ID), promotionTimeout), err)
 			} else {
-				err = cmp.Or(err, fmt.Errorf("node %d has not caught up yet", peer.ID))
+				err = cmp.Or(err, fmt.Errorf("node %d has not caught up yet; %s", peer.ID, peer.CatchUpAdvice()))
 			}
 			continue
 		}

@@ -30,7 +30,7 @@ var (
 	ErrNoLeader = errors.New("no leader")
 	// ErrBehind means that a read timed out waiting for this node's store to catch up. Another node
 	// may be able to serve it.
-	ErrBehind = errors.New("this node is too far behind the leader")
+	ErrBehind = errors.New("this node is too far behind the leader: read from another node")
 )
 
 // rejectf returns an error that wraps ErrRejected with a formatted reason.

@@ -98,7 +98,7 @@ func (c *core) CancelChange(change *pendingChange, cause error) {
 	}
 	request, _ := change.next(c.membership)
 	reason := cmp.Or(c.describeLaggingLearner(request), "Raft was not ready to accept it")
-	errNotProposed := fmt.Errorf("the change was not proposed: %s: %w", reason, cause)
+	errNotProposed := fmt.Errorf("the change was not proposed: %w: %s", cause, reason)
 	errUnknown := fmt.Errorf("%w: %w", errChangeUnknown, cause)
 	c.abandonChange(errNotProposed, errUnknown)
 }

@@ -68,11 +68,22 @@ func (c *core) describeLaggingLearner(request *raftpb.ConfChangeV2) (description
 			return s.GetType() == raftpb.ConfChangeAddNode && s.GetNodeId() == p.ID
 		})
 		if promoted && !p.hasReached(c.change.rounds.target) {
-			description = fmt.Sprintf("node %d has not caught up: it is at index %d of %d", p.ID, p.Match, last)
-			if p.Problem != "" {
-				description += "; " + p.Problem
-			}
+			description = fmt.Sprintf("node %d has not caught up: it is at index %d of %d; %s",
+				p.ID, p.Match, last, p.CatchUpAdvice())
 		}
 	})
 	return description
 }
+
+// CatchUpAdvice tells an operator what to do about a node that has not caught up. It is never empty.
+func (p Progress) CatchUpAdvice() string {
+	switch {
+	case !p.RecentActive:
+		return "it does not respond: " + unresponsiveRemedy
+	case p.Problem != "":
+		return p.Problem
+	}
+	return "give it more time. If it stays behind, reduce the write rate, or speed up its link, disk or snapshot-rate"
+}
+
+const unresponsiveRemedy = "check that it is running and that the leader can reach it"

@@ -107,8 +107,8 @@ func (c *core) retryTransfer(t *pendingTransfer) {
 		c.CancelTransfer(t, rejectf("node %d is still waiting for a snapshot: "+
 			"retry when it has caught up, or choose another node", t.to))
 	case progress.Match <= t.match:
-		c.CancelTransfer(t, rejectf("node %d neither took over nor acknowledged an entry for an election timeout (%v)",
-			t.to, timeout))
+		c.CancelTransfer(t, rejectf("node %d neither took over nor acknowledged an entry for an election timeout (%v): "+
+			"%s, or choose another node", t.to, timeout, unresponsiveRemedy))
 	case t.attempts == t.maxAttempts || !c.mayCatchUp(t, progress.Match):
 		c.CancelTransfer(t, rejectf("node %d is too far behind to catch up within the limit of %v: "+
 			"reduce the load, or choose another node", t.to, time.Duration(t.maxAttempts)*timeout))

@@ -52,7 +52,7 @@ type Error struct {
 func (e *Error) Error() string { return e.Message }
 
 // ErrStoreUnloaded rejects a read while the store is empty to make room for a snapshot.
-var ErrStoreUnloaded = fmt.Errorf("%w, and is loading a snapshot: read from another node", replica.ErrBehind)
+var ErrStoreUnloaded = fmt.Errorf("%w while this one loads a snapshot", replica.ErrBehind)
 
 // Invalidf returns the error for an invalid request. The message should name the field, its value
 // and the limit.

@@ -60,7 +60,7 @@ func TestErrorTranslation(t *testing.T) {
 			code:    codes.Unavailable,
 			applied: notApplied,
 			http:    503,
-			text:    "this node is too far behind the leader",
+			text:    "this node is too far behind the leader: read from another node",
 		},
 		{
 			err:     fmt.Errorf("%w: node 9 is not a member", replica.ErrRejected),

@@ -169,7 +169,7 @@ var wordings = []wording{
 	{
 		kind:   NotCaughtUp,
 		fact:   "a node did not catch up under load, so the catch-up time is a lower bound",
-		remedy: "use a longer --duration",
+		remedy: "use a longer --duration, or a lower --rate if the load fills the node's link or disk",
 	},
 	{
 		kind:   FollowerBehind,
