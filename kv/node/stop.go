@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"google.golang.org/grpc/status"
+
+	"raftlab/kv/internal/storage"
 )
 
 // fatalShutdownTimeout limits the graceful shutdown that follows a fatal error.
@@ -32,8 +34,22 @@ func (n *Node) Stop(ctx context.Context) error {
 	return n.err
 }
 
+// Kill stops the node as a crash would, for tests and simulations. It neither transfers leadership
+// nor waits for the requests in flight, and it leaves the data directory as SIGKILL does: the entries
+// that are queued for the WAL are lost, and a snapshot that is being saved stays incomplete.
+//
+// Kill returns when the node has stopped. It may be called more than once.
+func (n *Node) Kill() {
+	if n.disk != nil {
+		n.disk.Kill()
+	}
+	ctx, cancel := context.WithDeadline(context.Background(), time.Now())
+	defer cancel()
+	_ = n.Stop(ctx) // Err reports an earlier fatal error
+}
+
 // Done returns a channel that is closed when the node has stopped, either through [Node.Stop] or
-// because of a fatal error.
+// [Node.Kill], or because of a fatal error.
 func (n *Node) Done() <-chan struct{} { return n.done }
 
 // Err returns the fatal error that stopped the node. It returns nil while the node is running and
@@ -74,6 +90,12 @@ func (n *Node) supervise() {
 		n.err = err
 	case <-n.replica.Done():
 		n.err = n.replica.Err()
+	}
+
+	if errors.Is(n.err, storage.ErrKilled) { // Kill is about to call Stop
+		n.err = nil
+		n.shutdown(<-n.stopCtx, true)
+		return
 	}
 
 	n.log.Error("shutting down after a fatal error", "error", n.err)
@@ -120,7 +142,7 @@ func (n *Node) shutdown(ctx context.Context, wasStarted bool) {
 			n.log.Error("failed to discard the data of this removed node; delete it before restarting", "error", err)
 		}
 	}
-	if err := n.closeDisk(); err != nil {
+	if err := n.closeDisk(); err != nil && !errors.Is(err, storage.ErrKilled) {
 		n.log.Error("failed to close the data directory", "error", err)
 	}
 	n.log.Info("stopped")

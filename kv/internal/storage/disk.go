@@ -48,6 +48,7 @@ type Disk struct {
 	measured   atomic.Pointer[measurement] // the last one; never nil after Open
 	stalled    atomic.Bool                 // see Stalled
 	hasBallast atomic.Bool                 // see ballastSize
+	killed     atomic.Bool                 // see Kill
 
 	snapshotsCreated atomic.Uint64 // numbers the temporary files of snapshots
 
@@ -79,6 +80,7 @@ func Open(opts Options) (*Disk, error) {
 
 	d := &Disk{opts: opts, dirLock: dirLock, writeMu: newChanMutex(), reclaimMu: newChanMutex()}
 	d.waitCtx, d.cancelWaits = context.WithCancel(context.Background())
+	opts.FS = killableFS{FS: opts.FS, killed: &d.killed}
 	d.faultyFS = newFaultyFS(d.waitCtx, &opts)
 	d.opts.FS = d.faultyFS
 	if opts.WrapWait != nil {

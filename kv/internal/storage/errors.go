@@ -17,6 +17,8 @@ var (
 	ErrCorrupt = errors.New("corrupt")
 	// ErrClosed means that the Disk has been closed.
 	ErrClosed = errors.New("data directory is closed")
+	// ErrKilled means that [Disk.Kill] has been called.
+	ErrKilled = errors.New("the node was killed")
 )
 
 // replaceNodeAdvice tells the operator what to do when a directory has lost data. Restoring an
