@@ -115,6 +115,23 @@ func TestExternal(t *testing.T) {
 	assert.NoError(t, err, "closing the external view stopped the cluster")
 }
 
+// An address that an external cluster advertises may lead elsewhere from this host. Comparing that
+// node's state would raise a false alarm.
+func TestStateComesFromTheRightNode(t *testing.T) {
+	ctx := testutil.Context(t)
+	c := clustertest.Start(t, cluster.Config{Nodes: 1})
+	external := clustertest.Start(t, cluster.Config{Topology: cluster.External, Endpoints: c.Endpoints()})
+	state, err := external.State(ctx, external.Node(1), true)
+	require.NoError(t, err)
+	assert.NotEmpty(t, state.Hash)
+
+	_, err = external.State(ctx, &cluster.Node{ID: 2, Addr: c.Node(1).Addr}, true)
+	assert.ErrorContains(t, err, "leads to node 1 of cluster", "another node")
+	other := clustertest.Start(t, cluster.Config{Nodes: 1})
+	_, err = external.State(ctx, other.Node(1), true)
+	assert.ErrorContains(t, err, "leads to node 1 of cluster", "another cluster")
+}
+
 func TestExternalEndpointsOfSeveralClusters(t *testing.T) {
 	endpoints := []string{clienttest.Start(t, 1).Node(1).Address, clienttest.Start(t, 1).Node(1).Address}
 	for _, endpoints := range [][]string{endpoints, {testutil.SharedName(t, endpoints...)}} {

@@ -71,6 +71,7 @@ func (c *Cluster) attach(ctx context.Context) (err error) {
 		return errors.Join(errs...)
 	}
 
+	c.id = view.GetClusterId()
 	for _, member := range view.GetMembership().GetNodes() {
 		n := &Node{ID: member.GetId(), Addr: member.GetAddress(), PeerAddr: member.GetPeerAddress()}
 		if endpoint, ok := endpointOf[n.ID]; ok {

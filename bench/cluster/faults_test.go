@@ -3,7 +3,6 @@ package cluster_test
 import (
 	"context"
 	"fmt"
-	"strings"
 	"testing"
 	"time"
 
@@ -11,6 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/lab/verify"
+	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/testsupport/clustertest"
 	"raftlab/internal/testutil"
 	"raftlab/kv/node"
@@ -29,34 +30,10 @@ func withFastElections(cfg cluster.Config) cluster.Config {
 // hashes match.
 func waitForSameState(ctx context.Context, t *testing.T, c *cluster.Cluster) {
 	t.Helper()
-	admin, err := c.Client()
-	require.NoError(t, err)
-	defer func() {
-		assert.NoError(t, admin.Close())
-	}()
-	for {
-		indices := map[uint64]bool{}
-		hashes := map[string]bool{}
-		var output strings.Builder
-		for _, n := range c.Nodes() {
-			st, err := admin.Status(ctx, n.Addr, true)
-			if err != nil {
-				t.Fatalf("node %d: %v", n.ID, err)
-			}
-			indices[st.GetAppliedIndex()] = true
-			hashes[string(st.GetStateHash())] = true
-			fmt.Fprintf(&output, " node %d: index %d, hash %x;", n.ID, st.GetAppliedIndex(), st.GetStateHash()[:4])
-		}
-		switch {
-		case len(indices) == 1 && len(hashes) == 1:
-			return
-		case len(indices) == 1:
-			t.Fatalf("the nodes have diverged:%s", output.String())
-		case ctx.Err() != nil:
-			t.Fatalf("the nodes did not catch up:%s", output.String())
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
+	var trial results.Trial
+	verify.Replicas(ctx, &trial, c.Nodes(), c.State, time.Minute)
+	require.Empty(t, trial.Violations)
+	require.Empty(t, trial.Warnings.Strings())
 }
 
 // A network that delays and drops messages slows the cluster down, but no acknowledged write is

@@ -45,7 +45,8 @@ func checkViolations(run *results.Run) error {
 }
 
 // checkOutcome returns an error unless a run that has ended normally achieved the purpose of its study.
-// With verify, it must also have checked a history.
+// With verify, it must also have checked a history, and have compared the replicas in each trial that has any
+// and has not failed.
 func checkOutcome(r *report.Report, verify bool) error {
 	trials := r.Run.TrialsOf("", results.TrialMeasured)
 	hasOperations := func(t *results.Trial) bool { return t.Operations > 0 }
@@ -54,5 +55,14 @@ func checkOutcome(r *report.Report, verify bool) error {
 		return study.Exitf(study.ExitInconclusive, "--verify could not check any history: the check timed out, "+
 			"or no operation used a sampled key; the report has the details")
 	}
-	return all.For(r.Run).Outcome(r)
+	if err := all.For(r.Run).Outcome(r); err != nil {
+		return err
+	}
+	for _, t := range trials {
+		if t.Replicas.IsInconclusive() && t.Outcome != results.OutcomeFailed {
+			return study.Exitf(study.ExitInconclusive,
+				"%s: --verify could not compare any two replicas; the report has the details", r.Run.TrialName(t))
+		}
+	}
+	return nil
 }

@@ -45,7 +45,8 @@ func SkipWithOneLoopbackAddress(t testing.TB) {
 func ConfigureForSimulation() { debug.SetGCPercent(800) }
 
 // Build builds main packages into dir. It leaves out the debug information, which takes the linker
-// longer than the program itself. Stack traces and profiles don't need it.
+// longer than the program itself. Stack traces and profiles don't need it. Flags of go build may
+// precede the packages.
 func Build(ctx context.Context, dir string, packages ...string) error {
 	args := append([]string{"build", "-ldflags=-s -w", "-o", dir}, packages...)
 	if out, err := exec.CommandContext(ctx, "go", args...).CombinedOutput(); err != nil { //nolint:gosec // tests name them

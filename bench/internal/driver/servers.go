@@ -27,6 +27,9 @@ type StartConfig struct {
 // with an error.
 type ObserveFunc func(ctx context.Context, n *cluster.Node) (*Observation, error)
 
+// StateFunc returns the state of a node, as [cluster.Cluster.State] does for raftkv.
+type StateFunc func(ctx context.Context, n *cluster.Node, withHash bool) (cluster.State, error)
+
 // Servers describes the running servers of a target.
 type Servers struct {
 	target.Servers
@@ -35,6 +38,8 @@ type Servers struct {
 	Cluster *cluster.Cluster
 	// Observe is nil if the nodes expose no metrics.
 	Observe ObserveFunc
+	// State is nil if the nodes cannot hash their state.
+	State StateFunc
 	// HasStatus is true if the nodes respond to Cluster.Status, as those of raftkv do.
 	HasStatus bool
 }

@@ -27,7 +27,7 @@ type Config struct {
 	// GeneratorToken authorizes the tasks for that process.
 	GeneratorToken string
 	// Verify records the histories of a sample of keys in each measured trial, and checks them for
-	// linearizability.
+	// linearizability. It also compares the replicas after each such trial.
 	Verify bool
 
 	tracker *tracker // nil except in the child process of a simulation

@@ -103,11 +103,7 @@ func (t *trial) checkNodes(ctx context.Context, m *measurement) error {
 		return nil
 	}
 
-	// The applied index stands still while a follower receives a snapshot, or writes its backlog.
-	transfer := max(snapshotTime(&t.variant.Settings), diskBacklogTime(&t.variant.Settings))
-	if t.variant.Settings.ClusterConfig().WorstLink().LinkLoss > 0 { // one append may hold all that it has missed
-		transfer = max(transfer, maxSnapshotTime)
-	}
+	transfer := transferTime(&t.variant.Settings)
 	patience := followerPatience
 	if transfer <= maxSnapshotTime {
 		patience += transfer
@@ -128,6 +124,16 @@ func (t *trial) checkNodes(ctx context.Context, m *measurement) error {
 		break
 	}
 	return nil
+}
+
+// transferTime returns how long the applied index of a follower may stand still while it receives a
+// snapshot, or writes its backlog.
+func transferTime(s *experiment.Settings) time.Duration {
+	transfer := max(snapshotTime(s), diskBacklogTime(s))
+	if s.ClusterConfig().WorstLink().LinkLoss > 0 { // one append may hold all that it has missed
+		return max(transfer, maxSnapshotTime)
+	}
+	return transfer
 }
 
 // snapshotTime returns how long a follower may take to receive all the data of a variant.

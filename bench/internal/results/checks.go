@@ -10,10 +10,27 @@ type CheckResult struct {
 	Unverified string `json:"unverified,omitempty"`
 	// Histories is the result of the linearizability check (--verify).
 	Histories *HistoryCheck `json:"histories,omitempty"`
-	// Violations lists the consistency violations that the read-back or the linearizability check
-	// found.
+	// Replicas is the result of comparing the replicas (--verify). It is nil if there was nothing to
+	// compare, because the cluster has a single node or the target has no state hash.
+	Replicas *ReplicaCheck `json:"replicas,omitempty"`
+	// Violations lists the consistency violations that any of these checks found.
 	Violations []string `json:"violations,omitempty"`
 }
+
+// ReplicaCheck is the result of comparing the state hashes of the running nodes (--verify).
+type ReplicaCheck struct {
+	// Index is the applied index at which the nodes were compared, or 0 if no two were.
+	Index uint64 `json:"index,omitempty"`
+	// Compared holds the IDs of those nodes. It has either none or at least two.
+	Compared []uint64 `json:"compared,omitempty"`
+	// NotCompared holds the IDs of the other running nodes.
+	NotCompared []uint64 `json:"not_compared,omitempty"`
+	// Diverged reports that the hashes differ.
+	Diverged bool `json:"diverged,omitempty"`
+}
+
+// IsInconclusive reports whether the trial had replicas, but no two were compared. c may be nil.
+func (c *ReplicaCheck) IsInconclusive() bool { return c != nil && len(c.Compared) == 0 }
 
 // HistoryCheck is the result of checking histories for linearizability (--verify).
 type HistoryCheck struct {

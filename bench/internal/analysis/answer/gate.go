@@ -18,7 +18,7 @@ type Gate struct {
 	// single load, so it can detect a regression earlier. It never passes a build, because gains under
 	// some loads could hide a loss under another.
 	Rows []GateRow
-	// Violations are the lost writes and incorrect reads of variants whose baselines have none.
+	// Violations are the consistency violations of variants whose baselines have none.
 	Violations []string
 	// Incomplete reports whether the run was interrupted or is still in progress.
 	Incomplete bool

@@ -1,5 +1,6 @@
 // Package verify checks that a store has kept its promises in a trial: that the writes which it
-// acknowledged can be read back, and that the histories of a sample of keys are linearizable.
+// acknowledged can be read back, that the histories of a sample of keys are linearizable, and that
+// its replicas have the same state.
 package verify
 
 import (

@@ -166,7 +166,7 @@ func describePassedChecks(r *report.Report) []string {
 	var checks []string
 	// Nothing may seem to contradict a violation.
 	if len(r.Run.Violations()) == 0 {
-		checks = append(checks, readsCheck(r), ReadBackCheck(r.Run.Trials), linearizabilityCheck(r.Run))
+		checks = append(checks, readsCheck(r), ReadBackCheck(r.Run.Trials), linearizabilityCheck(r.Run), replicaCheck(r.Run))
 	}
 	checks = append(checks, ControlCheck(&r.Summary))
 	return xslices.Without(checks, "")
@@ -235,6 +235,27 @@ func linearizabilityCheck(run *results.Run) string {
 		text += fmt.Sprintf("; checking %d more timed out", timedOut)
 	}
 	return text + "."
+}
+
+// replicaCheck says how many nodes had the same state. It returns "" if no two were compared.
+func replicaCheck(run *results.Run) string {
+	var nodes []int // that were compared in each trial
+	for _, t := range run.Trials {
+		if t.Replicas != nil && !t.Replicas.IsInconclusive() {
+			nodes = append(nodes, len(t.Replicas.Compared))
+		}
+	}
+	if len(nodes) == 0 {
+		return ""
+	}
+	count := fmt.Sprint(slices.Min(nodes))
+	if slices.Max(nodes) > slices.Min(nodes) {
+		count += fmt.Sprint(" to ", slices.Max(nodes))
+	}
+	if len(nodes) == 1 {
+		return fmt.Sprintf("Replicas: %s nodes have the same state hash.", count)
+	}
+	return fmt.Sprintf("Replicas: %s nodes have the same state hash in each of %d trials.", count, len(nodes))
 }
 
 // ControlCheck gives the interval of the worst A/A control. It returns "" unless there are controls, and all of

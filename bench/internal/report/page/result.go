@@ -88,7 +88,7 @@ func Violations(run *results.Run) doc.Note {
 	}
 	return doc.Note{
 		Severity: doc.Alert,
-		Label:    "Consistency violations: lost writes or incorrect reads.",
+		Label:    "Consistency violations: lost writes, incorrect reads or diverged replicas.",
 		Text:     "Don't rely on any result until they are explained.",
 		Items:    violations,
 	}

@@ -37,7 +37,7 @@ type Request struct {
 	MaxRegression float64 `json:"max_regression,omitempty"`
 	// Explain asks what would help the load.
 	Explain bool `json:"explain,omitempty"`
-	// Verify checks histories for linearizability.
+	// Verify checks histories for linearizability, and compares the replicas.
 	Verify bool `json:"verify,omitempty"`
 	// NoProfiles skips the trials that take profiles.
 	NoProfiles bool `json:"no_profiles,omitempty"`

@@ -38,6 +38,9 @@ const (
 	FollowerBehind     Kind = "follower-behind"
 	RepeatedSnapshots  Kind = "repeated-snapshots"
 	UncheckedHistories Kind = "unchecked-histories"
+	NoReplicasCompared Kind = "no-replicas-compared"
+	NodeNotCompared    Kind = "node-not-compared"
+	NothingToCompare   Kind = "nothing-to-compare"
 	ProfileFailed      Kind = "profile-failed"
 
 	ControlDiffers      Kind = "control-differs"
@@ -146,6 +149,14 @@ var wordings = []wording{
 	},
 
 	// The lab records these with a trial.
+	{
+		kind: NoReplicasCompared,
+		fact: "the replicas were not compared, because no two nodes reported their state at the same applied " +
+			"index ({{.example}})",
+		remedy: "keep two nodes running and reachable, and pause any other writers",
+	},
+	{kind: NodeNotCompared, fact: "node {{.node}} was not compared with the other replicas: it {{.example}}"},
+	{kind: NothingToCompare, fact: "the replicas were not compared, because {{.reason}}"},
 	{
 		kind: ShortWindow,
 		fact: "the window is {{with .pause}}too short for think-time={{.}}" +
