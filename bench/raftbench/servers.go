@@ -15,6 +15,7 @@ import (
 	"raftlab/bench/internal/results/param"
 	"raftlab/internal/cli"
 	"raftlab/internal/process"
+	"raftlab/internal/subprocess"
 )
 
 // findServers locates the raftkv binary of each variant and records its build.
@@ -47,9 +48,9 @@ func (p *preparedRun) findServers(ctx context.Context, targets *driver.Registry)
 func (p *preparedRun) useServer(path string, build process.Build) {
 	p.config.ServerBin = path
 	env := &p.runner.Run.Environment
-	// A relative path makes the records of different machines comparable.
+	// A relative path makes the records of different machines comparable, and omits the user's name.
 	workDir, _ := os.Getwd()
-	env.ServerBin = strings.TrimPrefix(path, workDir+"/")
+	env.ServerBin = subprocess.AbbreviateHome(strings.TrimPrefix(path, workDir+"/"))
 	env.ServerInfo = build.String()
 	env.ServerVersion = build.Version
 }

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"sync"
 	"sync/atomic"
@@ -154,10 +153,14 @@ func TestObservedNodes(t *testing.T) {
 	assert.EqualValues(t, 2, trial.Stages.Leader)
 }
 
-// A run records the environment of its servers without secrets, and warns that they do not inherit
+// A run records only the variables that can affect its servers, and warns that they do not inherit
 // GOGC from the shell.
 func TestServerEnvironmentIsRecorded(t *testing.T) {
 	t.Setenv("GOGC", "77")
+	t.Setenv("GORACE", "")
+	home := t.TempDir()
+	t.Setenv("HOME", home)
+	t.Setenv("TMPDIR", home)
 	addOtherStore(t, target.System{Start: func(ctx context.Context, _ target.Cluster) (*target.Servers, error) {
 		addr := cluster.FreeAddress()
 		p, err := cluster.StartServerWithEnv(ctx, addr, []string{generatorEnv + "=" + addr}, os.Args[0])
@@ -165,10 +168,7 @@ func TestServerEnvironmentIsRecorded(t *testing.T) {
 	}})
 	run := execute(t, "name: x\nfixed: {target: mystore, topology: multi-process, op: put}\n"+
 		"measure: {warmup: 0s, duration: 50ms, repetitions: 1, profile-duration: 0s}\n", nil)
-	recorded := run.Variants[0].ServerEnv
-	assert.Contains(t, recorded, "PATH="+os.Getenv("PATH"))
-	assert.NotContains(t, fmt.Sprint(recorded), generatorEnv, "what a target adds may be a secret")
-	assert.NotContains(t, recorded, "GOGC=77")
+	assert.Equal(t, []string{"TMPDIR=~"}, run.Variants[0].ServerEnv, "what a target adds may be a secret")
 	assert.Regexp(t, "servers don't inherit GOGC=77", run.Warnings.Strings())
 }
 

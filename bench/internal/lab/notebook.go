@@ -60,10 +60,10 @@ func (n notebook) recordDefaults(ctx context.Context, v *experiment.Variant, bed
 	return nil
 }
 
-// recordEnvironment records the environment variables that a variant's server processes inherit. It
-// warns if the shell has others that the user probably intended for the servers.
+// recordEnvironment records the environment variables that can affect a variant's server processes.
+// It warns if the shell has others that the user probably intended for the servers.
 func (n notebook) recordEnvironment(v *experiment.Variant) {
-	n.run.Variant(v.ID).ServerEnv = slices.Sorted(slices.Values(subprocess.MinimalEnv()))
+	n.run.Variant(v.ID).ServerEnv = subprocess.RecordedEnv()
 	if withheld := subprocess.WithheldEnv(); len(withheld) > 0 {
 		n.warn(warning.EnvWithheld.New("variables", strings.Join(withheld, " "),
 			"flags", equivalentFlags(&v.Settings, withheld)))

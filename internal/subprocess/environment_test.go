@@ -1,0 +1,19 @@
+package subprocess
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+)
+
+func TestAbbreviateHome(t *testing.T) {
+	t.Setenv("HOME", "/home/ann/")
+	for path, want := range map[string]string{
+		"/home/ann":               "~",
+		"/home/ann/go/bin/raftkv": "~/go/bin/raftkv",
+		"/home/anna/raftkv":       "/home/anna/raftkv",
+		"bin/raftkv":              "bin/raftkv",
+	} {
+		assert.Equal(t, want, AbbreviateHome(path))
+	}
+}
