@@ -73,12 +73,12 @@ func TestDropProbability(t *testing.T) {
 // connection, and all connections share one link.
 func withVirtualLink(t *testing.T, f Faults, test func(l *link, dial func() (local net.Conn, peer net.Conn))) {
 	t.Helper()
-	synctest.Test(t, func(*testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		l := newLink(1, 2, f)
 		var open []net.Conn
 		test(l, func() (net.Conn, net.Conn) {
 			raw, peer := net.Pipe()
-			local := newLinkConn(raw, nil, l)
+			local := newLinkConn(t.Context(), raw, nil, l)
 			open = append(open, local, peer)
 			return local, peer
 		})

@@ -16,6 +16,7 @@ import (
 type linkCredentials struct {
 	credentials.TransportCredentials
 
+	process     context.Context // see shaper.Route
 	nic         *shaper.Shaper
 	link        *link
 	liveness    *dial.Liveness
@@ -28,7 +29,8 @@ func (c linkCredentials) ClientHandshake(
 	ctx context.Context, authority string, conn net.Conn,
 ) (net.Conn, credentials.AuthInfo, error) {
 	c.liveness.Watch(conn)
-	conn, info, err := c.TransportCredentials.ClientHandshake(ctx, authority, newLinkConn(conn, c.nic, c.link))
+	conn = newLinkConn(c.process, conn, c.nic, c.link)
+	conn, info, err := c.TransportCredentials.ClientHandshake(ctx, authority, conn)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -44,6 +46,6 @@ func (c linkCredentials) Clone() credentials.TransportCredentials {
 // newLinkConn puts a connection to a peer port on a link. That port does not delay its
 // acknowledgments, so this end does. A partition needs no handling, because it stops the transport's
 // messages before they are encoded.
-func newLinkConn(conn net.Conn, nic *shaper.Shaper, l *link) net.Conn {
-	return shaper.NewConn(conn, shaper.Route{NIC: nic, Link: l.shaper, DelaysReads: true})
+func newLinkConn(process context.Context, conn net.Conn, nic *shaper.Shaper, l *link) net.Conn {
+	return shaper.NewConn(conn, shaper.Route{NIC: nic, Link: l.shaper, DelaysReads: true, Process: process})
 }

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"context"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -33,6 +34,8 @@ type localNode struct {
 	snapshotTransfers SpanLog     // to all peers
 	unaryRPCs         LongestSpan // to all peers
 
+	ctx    context.Context // canceled by Close
+	cancel context.CancelFunc
 	wg     sync.WaitGroup // the goroutines that Close waits for
 	mu     sync.Mutex     // guards closed
 	closed bool
@@ -50,6 +53,7 @@ func newLocalNode(cfg Config, h Handler) *localNode {
 		streams:         streamCounts{byNode: make(map[uint64]int)},
 		snapshotLimiter: newSnapshotLimiter(cfg),
 	}
+	n.ctx, n.cancel = context.WithCancel(context.Background())
 	// Starting from the wall clock makes epochs increase across restarts, unless the clock was set
 	// back.
 	n.lastEpoch.Store(uint64(time.Now().UnixNano()))

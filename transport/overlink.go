@@ -16,8 +16,9 @@ const maxOverLinkBytes = 8 << 20
 // transport, such as forwarded requests. Reads are not affected, so both nodes should wrap their end.
 //
 // The bytes share the interface and the link with the transport's own, and follow every change of
-// the link's [Faults]. While nothing holds them up, they go straight to conn. The result supports one
-// writer at a time. The caller must close it, which closes conn and discards the bytes in flight.
+// the link's [Faults]. While nothing holds them up, they go straight to conn. The caller must close
+// the result, which closes conn once the bytes in flight have arrived. [Transport.Close] then discards
+// them instead, as the exit of a process would.
 func (t *Transport) OverLink(conn net.Conn, id uint64) net.Conn {
 	if id == t.selfID {
 		return conn
@@ -28,14 +29,20 @@ func (t *Transport) OverLink(conn net.Conn, id uint64) net.Conn {
 		Link:          func() *shaper.Shaper { return t.linkTo(id).shaper() },
 		IsPartitioned: func() bool { return t.linkTo(id).faults().Partition },
 		MaxInFlight:   maxOverLinkBytes,
+		Process:       t.ctx,
 	})
 }
 
 // OverNIC is like [Transport.OverLink] for a connection that crosses no link, such as that of a
 // client. Its writes only share [Config.NICBandwidth]. If synchronous is true, each of them waits until
-// it has reached conn, so that closing the result discards nothing.
+// it has reached conn, so that closing the transport discards nothing.
 func (t *Transport) OverNIC(conn net.Conn, synchronous bool) net.Conn {
-	return shaper.NewConn(conn, shaper.Route{NIC: t.nic, Synchronous: synchronous, MaxInFlight: maxOverLinkBytes})
+	return shaper.NewConn(conn, shaper.Route{
+		NIC:         t.nic,
+		Synchronous: synchronous,
+		MaxInFlight: maxOverLinkBytes,
+		Process:     t.ctx,
+	})
 }
 
 // ReleaseNIC lifts [Config.NICBandwidth] for good. Call it before stopping the servers that use the

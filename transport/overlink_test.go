@@ -1,13 +1,17 @@
 package transport
 
 import (
+	"context"
 	"io"
 	"net"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"raftlab/internal/simnet"
 )
 
 // A connection writes straight to its socket, and so costs nothing, unless the link to its node
@@ -80,4 +84,38 @@ func TestSetFaultsChecksTheIDs(t *testing.T) {
 	assert.NoError(t, set(10))
 	require.NoError(t, set())
 	assert.NoError(t, set(3))
+}
+
+// A node that is killed in the process of others only closes its transport and its connections.
+func TestBytesInFlightOutliveTheConnectionButNotTheTransport(t *testing.T) {
+	for name, wrap := range map[string]func(*Transport, net.Conn) net.Conn{
+		"link":      func(tr *Transport, c net.Conn) net.Conn { return tr.OverLink(c, 2) },
+		"interface": func(tr *Transport, c net.Conn) net.Conn { return tr.OverNIC(c, false) },
+		"peer": func(tr *Transport, c net.Conn) net.Conn {
+			conn, _, err := (*tr.peers.Load())[2].credentials().ClientHandshake(context.Background(), "b", c)
+			require.NoError(t, err)
+			return conn
+		},
+	} {
+		for isKilled, want := range map[bool]string{false: "x", true: ""} {
+			synctest.Test(t, func(t *testing.T) {
+				network := simnet.New(1)
+				t.Cleanup(func() { time.Sleep(time.Minute) })
+				cfg := Config{NICBandwidth: 10_000, Dial: network.Dialer("a")}
+				tr := startServerOn(t, newFakeNode(1), cfg, network.Listen("a:2")).transport
+				tr.SetPeers([]Peer{{ID: 2, Address: "b:2"}})
+				near, far := net.Pipe()
+				conn := wrap(tr, near)
+				_, err := conn.Write([]byte("x"))
+				require.NoError(t, err)
+				require.NoError(t, conn.Close())
+				if isKilled {
+					tr.Close()
+				}
+				got, err := io.ReadAll(far)
+				require.NoError(t, err)
+				assert.Equal(t, want, string(got), name)
+			})
+		}
+	}
 }

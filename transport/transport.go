@@ -1,7 +1,6 @@
 package transport
 
 import (
-	"context"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,9 +14,6 @@ import (
 // use.
 type Transport struct {
 	*localNode
-
-	ctx    context.Context // canceled by Close
-	cancel context.CancelFunc
 
 	// logLimiter rate-limits the log lines that a remote caller can trigger at will.
 	logLimiter rate.Sometimes
@@ -61,7 +57,6 @@ func New(cfg Config, h Handler) *Transport {
 		},
 		namedLinks: make(map[uint64]*link),
 	}
-	t.ctx, t.cancel = context.WithCancel(context.Background())
 	t.nic = shaper.New(0, 0, cfg.NICBandwidth, &t.nicBusy)
 	t.defaultLink = newLink(t.selfID, 0, cfg.Faults)
 	t.peers.Store(&map[uint64]*peer{})

@@ -3,15 +3,21 @@ package shaper
 import (
 	"cmp"
 	"context"
+	"errors"
 	"io"
 	"math"
 	"net"
+	"os"
 	"sync/atomic"
 	"time"
 
 	"raftlab/internal/simcpu"
 	"raftlab/internal/timer"
 )
+
+// maxLinger is how long a closed connection tries to deliver its bytes in flight, as tcp_fin_timeout limits
+// the life of a closed socket on Linux.
+const maxLinger = time.Minute
 
 // Route describes what the bytes of a [Conn] have to cross. It needs a NIC, a Link or both. Its
 // functions must be safe for concurrent use.
@@ -24,12 +30,15 @@ type Route struct {
 	IsPartitioned func() bool
 	// DelaysReads applies the link's delay, but no bandwidth, to the opposite direction too.
 	DelaysReads bool
-	// Synchronous makes each write wait until its bytes have arrived, so that Close loses none. With a
-	// delay, that would limit the throughput.
+	// Synchronous makes each write wait until its bytes have arrived, so that a process that exits
+	// loses none. With a delay, that would limit the throughput.
 	Synchronous bool
 	// MaxInFlight is the number of undelivered bytes at which a write waits, or 0 if flow control
 	// bounds them.
 	MaxInFlight int
+	// Process, if not nil, is done once the sender has stopped or was killed. From then on, its closed
+	// connections discard their bytes in flight, even if it shares a real process with others.
+	Process context.Context
 }
 
 // VirtualConn is a connection of a network in virtual time, whose hosts may have a CPU, and in which all
@@ -43,37 +52,63 @@ type VirtualConn interface {
 	FitHop(delay time.Duration, bothWays bool) time.Duration
 }
 
-// Conn is a connection whose bytes take an emulated [Route]. It supports one writer and one reader at
-// a time. Until the route holds up bytes, it passes all calls through and starts no goroutines. After
-// that, deadlines apply only to the underlying connection, and one that expires ends its direction.
+// Conn is a connection whose bytes take an emulated [Route]. It behaves like a socket, and is safe for
+// concurrent use:
+//
+//   - A deadline ends the calls that wait. It affects neither the bytes in flight nor later deadlines.
+//   - The bytes in flight still arrive after Close, followed by the end of the stream.
+//   - A write fails for a reset only once a read could. grpc-go relies on that: it leaves it to its
+//     reader to give up the connection, and until then retries each new RPC without a pause.
+//
+// Until the route holds up bytes, it passes all calls through and starts no goroutines.
 type Conn struct {
 	net.Conn
 
-	route  Route
-	ctx    context.Context // canceled by Close
-	cancel context.CancelFunc
+	route    Route
+	ctx      context.Context // canceled by Close
+	cancel   context.CancelFunc
+	isClosed atomic.Bool
 
 	cpu  *simcpu.CPU   // nil unless Conn is a VirtualConn
 	wire io.ReadWriter // Conn without cpu
 
-	hasWriteDeadline atomic.Bool
+	outgoing, incoming *pipe
 
-	// These fields belong to the writer.
-	outgoing *pipe         // nil until a write is delayed
-	link     *Shaper       // for which flows was made
-	hop      time.Duration // the part of its delay that Conn adds
-	flows    []*flow       // one for each Shaper of the route that has a bandwidth
+	// These fields belong to the holder of writing.
+	writing    semaphore
+	isQueueing bool          // the latest write went through outgoing
+	overdraft  int           // bytes that have not waited for room, since the latest that did
+	link       *Shaper       // for which flows was made
+	hop        time.Duration // the part of its delay that Conn adds
+	flows      []*flow       // one for each Shaper of the route that has a bandwidth
 
-	incoming *io.PipeReader // nil until a read is delayed; belongs to the reader
+	// These fields belong to the holder of reading.
+	reading        semaphore
+	isReadingAhead bool
+
+	inbox  *gate  // of the readers
+	unread []byte // the rest of the packet that incoming is delivering; guarded by inbox.mu
 }
 
-// NewConn puts conn on a route. The caller must close the result, which closes conn.
+// NewConn puts conn on a route. conn must have no deadline. The caller must close the result, which closes
+// conn.
 func NewConn(conn net.Conn, route Route) *Conn {
 	ctx, cancel := context.WithCancel(context.Background())
-	c := &Conn{Conn: conn, wire: conn, route: route, ctx: ctx, cancel: cancel}
+	c := &Conn{Conn: conn, wire: conn, route: route, ctx: ctx, cancel: cancel, inbox: newGate(conn.SetReadDeadline)}
 	if virtual, ok := conn.(VirtualConn); ok {
 		c.cpu, c.wire = virtual.Split()
 	}
+	c.writing.handoff = make(chan struct{})
+	c.reading.handoff = make(chan struct{})
+	c.outgoing = &pipe{
+		gate:          newGate(conn.SetWriteDeadline),
+		ctx:           ctx,
+		deliver:       c.writeToSocket,
+		isPartitioned: route.IsPartitioned,
+		onFailure:     c.failWrites,
+		tcp:           sender{cubic: newCubic()},
+	}
+	c.incoming = &pipe{gate: newGate(nil), ctx: ctx, deliver: c.passToReader}
 	return c
 }
 
@@ -83,25 +118,78 @@ func Delay(conn net.Conn, delay time.Duration) *Conn {
 	return NewConn(conn, Route{Link: func() *Shaper { return link }, DelaysReads: true})
 }
 
-// Close closes the connection and discards the bytes in flight.
+// Close makes all reads and writes fail with net.ErrClosed, and does not wait. The bytes in flight are
+// delivered in the background, for up to a minute and until [Route.Process] is done.
 func (c *Conn) Close() error {
+	if c.isClosed.Swap(true) {
+		return c.opError("close", net.ErrClosed)
+	}
 	c.cancel()
-	return c.Conn.Close()
+	c.inbox.fail(net.ErrClosed)
+	c.incoming.fail(net.ErrClosed)
+	c.outgoing.fail(net.ErrClosed)
+	if c.outgoing.isEmpty() {
+		return c.Conn.Close()
+	}
+
+	// The socket has to stay open, so a deadline ends the read that waits for it. Nobody can act on errors.
+	_ = c.Conn.SetReadDeadline(time.Unix(1, 0))
+	ctx, cancel := context.WithTimeout(cmp.Or(c.route.Process, context.Background()), maxLinger)
+	context.AfterFunc(ctx, func() { _ = c.Conn.Close() })
+	go c.outgoing.drain(ctx, cancel)
+	return nil
 }
+
+// opError returns err as a socket would. The errors of the underlying connection already have that form.
+func (c *Conn) opError(op string, err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case c.isClosed.Load():
+		err = net.ErrClosed
+	case err != os.ErrDeadlineExceeded: //nolint:errorlint // only a gate returns it unwrapped
+		return err
+	}
+	return &net.OpError{Op: op, Net: c.LocalAddr().Network(), Source: c.LocalAddr(), Addr: c.RemoteAddr(), Err: err}
+}
+
+// SetDeadline implements net.Conn.
+func (c *Conn) SetDeadline(t time.Time) error {
+	return cmp.Or(c.SetReadDeadline(t), c.SetWriteDeadline(t))
+}
+
+// SetReadDeadline implements net.Conn.
+func (c *Conn) SetReadDeadline(t time.Time) error { return c.opError("set", c.inbox.setDeadline(t)) }
 
 // SetWriteDeadline implements net.Conn.
 func (c *Conn) SetWriteDeadline(t time.Time) error {
-	c.hasWriteDeadline.Store(!t.IsZero())
-	return c.Conn.SetWriteDeadline(t)
+	return c.opError("set", c.outgoing.setDeadline(t))
 }
 
 // Write returns when all of b is in the send buffer, or has arrived if the route is synchronous.
 func (c *Conn) Write(b []byte) (int, error) {
-	for written := 0; written < len(b); {
+	c.writing.acquire()
+	n, err := c.write(b)
+	c.writing.release()
+	return n, c.opError("write", err)
+}
+
+func (c *Conn) write(b []byte) (written int, err error) {
+	if c.isClosed.Load() {
+		return 0, net.ErrClosed
+	}
+	for written < len(b) {
 		c.updateFlows()
 		isHeldUp := len(c.flows) > 0 || c.link.delaysBeyond(c.hop) || c.link.tcp != nil || c.isPartitioned()
-		if !isHeldUp && (c.outgoing == nil || c.outgoing.isEmpty()) {
+		if mustQueue := isHeldUp || c.isQueueing && !c.outgoing.isEmpty(); mustQueue != c.isQueueing {
+			c.isQueueing = mustQueue
+			c.outgoing.setDetached(mustQueue)
+		}
+		if !c.isQueueing {
 			n, err := c.Conn.Write(b[written:])
+			if err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
+				c.waitForReader() // the link may just have lost its delay
+			}
 			return written + n, err
 		}
 		n, err := c.sendPacket(b[written:])
@@ -110,12 +198,10 @@ func (c *Conn) Write(b []byte) (int, error) {
 		}
 		written += n
 	}
-	if c.route.Synchronous && c.outgoing != nil {
-		if err := c.outgoing.flush(); err != nil {
-			return 0, err
-		}
+	if c.route.Synchronous && c.isQueueing {
+		err = c.outgoing.flush()
 	}
-	return len(b), nil
+	return written, err
 }
 
 // currentLink returns the last Shaper of the route.
@@ -145,9 +231,7 @@ func (c *Conn) updateFlows() {
 	}
 	c.link = link
 	c.hop = c.fitHop(link)
-	if c.outgoing != nil {
-		c.outgoing.changeLink(link)
-	}
+	c.outgoing.changeLink(link)
 	c.flows = nil
 	if nic := c.route.NIC; nic != nil && nic != link && nic.bandwidth > 0 {
 		c.flows = append(c.flows, &flow{shaper: nic})
@@ -160,9 +244,6 @@ func (c *Conn) updateFlows() {
 // sendPacket waits for room in the send buffer, and sends the first n bytes of b. n may be 0 if the
 // link has changed.
 func (c *Conn) sendPacket(b []byte) (n int, err error) {
-	if c.outgoing == nil {
-		c.outgoing = startPipe(c.ctx, c.writeToSocket)
-	}
 	c.cpu.Charge() // before the instant ends in a wait
 	size := len(b)
 	sendBuffer := math.MaxInt32
@@ -171,10 +252,9 @@ func (c *Conn) sendPacket(b []byte) (n int, err error) {
 		sendBuffer = int(min(float64(sendBuffer), math.Ceil(f.shaper.bandwidth*MaxBacklog.Seconds())))
 	}
 	next := &packet{flows: c.flows, link: c.link, hop: c.hop}
-	// TLS sets a deadline and sends an alert when it closes. A gRPC server holds a mutex meanwhile, so a
-	// wait would stop a virtual clock.
-	const maxAlertSize = 64
-	if isAlert := len(b) <= maxAlertSize && c.hasWriteDeadline.Load(); !isAlert {
+	if c.mayBeAlert(b) {
+		c.overdraft += size
+	} else {
 		room, err := c.outgoing.waitForRoom(sendBuffer, cmp.Or(c.route.MaxInFlight, math.MaxInt))
 		if err != nil {
 			return 0, err
@@ -185,31 +265,74 @@ func (c *Conn) sendPacket(b []byte) (n int, err error) {
 				return 0, err
 			}
 		}
+		c.overdraft = 0
 		c.cpu.Wake()
 	}
-	c.outgoing.send(next, b[:size], c.cpu)
-	return size, nil
+	return size, c.outgoing.send(next, b[:size], c.cpu)
+}
+
+// mayBeAlert reports whether b should be sent without waiting for room. TLS sets a deadline and sends an
+// alert when it closes. A gRPC server holds a mutex meanwhile, so a wait would stop a virtual clock. Other
+// small writes with a deadline get ahead by at most a segment.
+func (c *Conn) mayBeAlert(b []byte) bool {
+	const maxAlertSize = 64
+	if len(b) > maxAlertSize || c.overdraft >= SegmentSize {
+		return false
+	}
+	c.outgoing.mu.Lock()
+	defer c.outgoing.mu.Unlock()
+	return !c.outgoing.deadline.IsZero() && c.outgoing.errLocked() == nil
 }
 
 func (c *Conn) writeToSocket(p *packet) error {
-	for c.isPartitioned() {
-		if timer.Sleep(c.ctx, PollInterval) != nil {
-			return net.ErrClosed
-		}
-	}
 	_, err := c.wire.Write(*p.data)
 	return err
 }
 
+// failWrites reports an error of the socket to the writers. If the route delays reads, the socket stands for
+// the far end of the link, so the news has to travel back first.
+func (c *Conn) failWrites(err error) {
+	if c.route.DelaysReads {
+		link := c.currentLink()
+		_ = timer.Sleep(c.ctx, link.delay+link.jitter) // after Close, it no longer matters
+		c.waitForReader()
+	}
+	c.outgoing.fail(err)
+}
+
+// waitForReader waits until a read of a broken connection would no longer block.
+func (c *Conn) waitForReader() {
+	c.inbox.mu.Lock()
+	defer c.inbox.mu.Unlock()
+	for c.inbox.isDetached && c.inbox.err == nil && len(c.unread) == 0 {
+		c.inbox.changed.Wait()
+	}
+}
+
 // Read returns the bytes of the other end, after the link's delay if the route delays reads.
 func (c *Conn) Read(b []byte) (int, error) {
-	if c.incoming == nil {
+	c.reading.acquire()
+	n, err := c.read(b)
+	c.reading.release()
+	return n, c.opError("read", err)
+}
+
+func (c *Conn) read(b []byte) (n int, err error) {
+	if !c.isReadingAhead {
 		if !c.route.DelaysReads || !c.hasDelay() {
 			return c.Conn.Read(b)
 		}
-		c.startDelayingReads()
+		c.isReadingAhead = true
+		c.inbox.setDetached(true)
+		go c.readAhead()
 	}
-	n, err := c.incoming.Read(b)
+	err = c.inbox.waitUntil(func() bool {
+		n = copy(b, c.unread)
+		if c.unread = c.unread[n:]; n > 0 && len(c.unread) == 0 {
+			c.inbox.changed.Broadcast()
+		}
+		return n > 0 || len(b) == 0
+	})
 	if n > 0 {
 		c.cpu.AwaitRound()
 	}
@@ -221,33 +344,33 @@ func (c *Conn) hasDelay() bool {
 	return link.delaysBeyond(c.fitHop(link))
 }
 
-func (c *Conn) startDelayingReads() {
-	r, w := io.Pipe()
-	c.incoming = r
-	context.AfterFunc(c.ctx, func() { w.CloseWithError(net.ErrClosed) })
-	go c.readAhead(startPipe(c.ctx, func(p *packet) (err error) {
-		if len(*p.data) > 0 {
-			_, err = w.Write(*p.data)
-		}
-		if p.readErr != nil {
-			w.CloseWithError(p.readErr)
-		}
-		return err
-	}))
-}
-
-// readAhead sends all that it reads from the socket through a pipe, until either fails.
-func (c *Conn) readAhead(to *pipe) {
+// readAhead sends all that it reads from the socket through the incoming pipe, until either fails.
+func (c *Conn) readAhead() {
 	buf := make([]byte, 32<<10)
 	for {
-		if _, err := to.waitForRoom(math.MaxInt, math.MaxInt); err != nil {
+		if _, err := c.incoming.waitForRoom(math.MaxInt, math.MaxInt); err != nil {
 			return
 		}
 		n, err := c.wire.Read(buf)
 		link := c.currentLink()
-		to.send(&packet{readErr: err, link: link, hop: c.fitHop(link)}, buf[:n], nil)
-		if err != nil {
+		if c.incoming.send(&packet{readErr: err, link: link, hop: c.fitHop(link)}, buf[:n], nil) != nil || err != nil {
 			return
 		}
 	}
+}
+
+// passToReader waits until the readers have taken all of an incoming packet.
+func (c *Conn) passToReader(p *packet) error {
+	c.inbox.mu.Lock()
+	c.unread = *p.data
+	c.inbox.changed.Broadcast()
+	for c.inbox.err == nil && len(c.unread) > 0 {
+		c.inbox.changed.Wait()
+	}
+	err := c.inbox.err
+	c.inbox.mu.Unlock()
+	if p.readErr != nil {
+		c.inbox.fail(p.readErr)
+	}
+	return err
 }

@@ -1,9 +1,8 @@
 package shaper
 
 import (
+	"cmp"
 	"context"
-	"net"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -32,6 +31,7 @@ type packet struct {
 
 	// These fields are guarded by pipe.mu.
 	arrival time.Time // zero until the last transmission has begun
+	carrier *Shaper   // the successor of link that arrival allows for, or nil
 	isLost  bool      // arrival is that of a retransmission, which later packets may bring forward
 	// isLossLimited says that the time until its acknowledgment is part of TCPWaits.LossLimited.
 	isLossLimited bool
@@ -61,60 +61,67 @@ func (p *packet) forward() {
 	p.pipe.changed.Broadcast()
 }
 
-// pipe is one direction of a Conn. It delivers packets in order, each no sooner than it arrives. It
-// supports one sender at a time.
-type pipe struct {
-	ctx context.Context // canceled when the connection is closed
+// timeToArrivalLocked returns how long to wait before looking at a packet that has departed again, which is
+// not positive if it has arrived. It arrives sooner than planned if a faster Shaper has taken over.
+func (p *packet) timeToArrivalLocked() time.Duration {
+	for s := cmp.Or(p.carrier, p.link).successor.Load(); s != nil; s = s.successor.Load() {
+		p.carrier = s
+		p.arrival = earlier(p.arrival, s.ArrivalTime(earlier(p.lastByte.Add(-p.hop), time.Now())))
+	}
+	remaining := time.Until(p.arrival)
+	// A packet that departs later brings a retransmission forward to more than a round trip after itself.
+	if rtt := p.link.roundTrip(); p.isLost && p.carrier == nil && remaining > rtt {
+		remaining = rtt
+	}
+	return min(remaining, PollInterval)
+}
 
-	mu       sync.Mutex
-	changed  sync.Cond
+// pipe is one direction of a Conn. It delivers packets in order, each no sooner than it arrives. It
+// supports one sender at a time, and its first packet starts the goroutine that delivers.
+type pipe struct {
+	*gate // of the sender
+
+	ctx           context.Context // canceled when the connection is closed
+	deliver       func(*packet) error
+	isPartitioned func() bool // holds back the packets that have arrived; may be nil
+	onFailure     func(error) // gets the error of deliver, unless the connection is closed; may be nil
+
+	// These fields are guarded by mu.
 	packets  []*packet // not delivered yet, with the oldest first
 	inFlight int       // bytes in packets
 	unsent   int       // the part of inFlight that waits for a Shaper
 	tcp      sender
-	err      error // why the pipe has ended
-}
+	stopped  chan struct{} // closed when the goroutine exits; nil until it starts
 
-// startPipe returns a pipe that calls deliver for each packet, until that fails or ctx is done.
-func startPipe(ctx context.Context, deliver func(*packet) error) *pipe {
-	ctx, cancel := context.WithCancel(ctx)
-	p := &pipe{ctx: ctx, tcp: sender{cubic: newCubic()}}
-	p.changed.L = &p.mu
-	context.AfterFunc(ctx, p.discard)
-	go func() {
-		defer cancel()
-		p.fail(p.deliverOnArrival(deliver))
-	}()
-	return p
+	deliveryErr error // belongs to the caller of deliverDue
 }
 
 // send fills a packet with a copy of data, and starts it on its way once the sender's CPU, if it has
-// one, has done the work so far. It does not block.
-func (p *pipe) send(next *packet, data []byte, cpu *simcpu.CPU) {
+// one, has done the work so far. It does not block, and fails if the pipe has ended.
+func (p *pipe) send(next *packet, data []byte, cpu *simcpu.CPU) error {
 	next.data = bufpool.Shared.Get(len(data))
 	copy(*next.data, data)
 	next.pipe = p
 
 	p.mu.Lock()
+	if err := p.err; err != nil {
+		p.mu.Unlock()
+		return err
+	}
+	if p.stopped == nil {
+		p.stopped = make(chan struct{})
+		go p.deliverUntilClosed()
+	}
 	p.packets = append(p.packets, next)
 	p.inFlight += len(*next.data)
 	p.unsent += len(*next.data)
 	p.mu.Unlock()
 	if cpu == nil { // saves an allocation in real time
 		next.start()
-		return
+	} else {
+		cpu.AfterWork(next.start)
 	}
-	cpu.AfterWork(next.start)
-}
-
-// waitUntil waits for a condition, which it evaluates with mu held. It fails if the pipe has ended.
-func (p *pipe) waitUntil(condition func() bool) error {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for p.err == nil && !condition() {
-		p.changed.Wait()
-	}
-	return p.err
+	return nil
 }
 
 // waitForRoom waits until the pipe is below both limits, which are in bytes, and its receiver keeps up.
@@ -132,8 +139,7 @@ func (p *pipe) waitForRoom(maxUnsent, maxInFlight int) (room int, err error) {
 // waitForWindow waits until TCP lets the pipe send over a link, and takes room for n of size bytes. n is 0
 // if the link has been retired in the meantime.
 func (p *pipe) waitForWindow(link *Shaper, size int) (n int, err error) {
-	var t *timer.Timer
-	for !link.isRetired() {
+	for hasWaited := false; !link.isRetired(); hasWaited = true {
 		var reason *atomic.Uint64
 		var nextAck time.Time
 		err = p.waitUntil(func() bool {
@@ -147,14 +153,10 @@ func (p *pipe) waitForWindow(link *Shaper, size int) (n int, err error) {
 		if n > 0 || err != nil {
 			break
 		}
-		if t == nil {
+		if !hasWaited {
 			reason.Add(1)
-			t = timer.New(p.ctx, true)
-			defer t.Close()
 		}
-		if t.Wait(min(time.Until(nextAck), PollInterval)) != nil {
-			return 0, net.ErrClosed
-		}
+		p.sleep(min(time.Until(nextAck), PollInterval))
 	}
 	return n, err
 }
@@ -178,63 +180,84 @@ func (p *pipe) isEmpty() bool {
 // hasDepartedLocked reports whether the oldest packet has an arrival time.
 func (p *pipe) hasDepartedLocked() bool { return len(p.packets) > 0 && !p.packets[0].arrival.IsZero() }
 
-func (p *pipe) deliverOnArrival(deliver func(*packet) error) error {
+// deliverUntilClosed delivers each packet when it is due, until that fails or the connection is closed.
+func (p *pipe) deliverUntilClosed() {
+	defer close(p.stopped)
 	t := timer.New(p.ctx, true)
 	defer t.Close()
-	for {
-		if err := p.waitUntil(p.hasDepartedLocked); err != nil {
-			return err
-		}
-		p.mu.Lock()
-		next := p.packets[0]
-		arrival := next.arrival
-		p.mu.Unlock()
-
-		// A packet that departs later brings a retransmission forward to more than a round trip after itself.
-		if rtt := next.link.roundTrip(); next.isLost && time.Until(arrival) > rtt && !next.link.isRetired() {
-			if t.Wait(min(rtt, PollInterval)) != nil {
-				return net.ErrClosed
+	for p.ctx.Err() == nil {
+		switch wait, err := p.deliverDue(p.ctx); {
+		case err != nil:
+			if p.onFailure != nil && p.ctx.Err() == nil {
+				p.onFailure(err)
 			}
-			continue
+			return
+		case wait > 0:
+			_ = t.Wait(wait) // fails only if the connection is closed
+		default:
+			p.mu.Lock()
+			for p.ctx.Err() == nil && !p.hasDepartedLocked() {
+				p.changed.Wait()
+			}
+			p.mu.Unlock()
 		}
-		if next.link.waitForArrival(t, next.lastByte.Add(-next.hop), arrival) != nil {
-			return net.ErrClosed
-		}
-		if err := deliver(next); err != nil {
-			return err
+	}
+}
+
+// deliverDue delivers the packets that have arrived, unless ctx is done. It returns when to call it again,
+// or 0 if no other packet has departed. Once a delivery has failed, it always returns that error.
+func (p *pipe) deliverDue(ctx context.Context) (wait time.Duration, err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for p.deliveryErr == nil && p.hasDepartedLocked() && ctx.Err() == nil {
+		next := p.packets[0]
+		if wait := next.timeToArrivalLocked(); wait > 0 {
+			return wait, nil
 		}
 
+		p.mu.Unlock()
+		isHeldBack := p.isPartitioned != nil && p.isPartitioned()
+		if !isHeldBack {
+			p.deliveryErr = p.deliver(next)
+		}
 		p.mu.Lock()
+		if isHeldBack || p.deliveryErr != nil {
+			return PollInterval, p.deliveryErr
+		}
+
 		p.tcp.countDelivery(next)
 		p.packets[0] = nil
 		p.packets = p.packets[1:]
 		p.inFlight -= len(*next.data)
 		p.changed.Broadcast()
-		p.mu.Unlock()
 		bufpool.Shared.Put(next.data)
 	}
+	return 0, p.deliveryErr
 }
 
-// fail ends all waits. Only the first error is kept.
-func (p *pipe) fail(err error) {
+// drain delivers the remaining packets of a closed connection, and calls done when that has succeeded or
+// failed, or ctx is done. It waits with timers instead of goroutines, which would outlive a bubble of
+// testing/synctest that ends right after Close.
+func (p *pipe) drain(ctx context.Context, done func()) {
 	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.err == nil {
-		p.err = err
-	}
-	p.changed.Broadcast()
-}
-
-// discard ends the pipe, and withdraws its packets from their Shapers.
-func (p *pipe) discard() {
-	p.fail(net.ErrClosed)
 	var flows []*flow
-	p.mu.Lock()
 	for _, pending := range p.packets {
 		flows = append(flows, pending.flows...)
 	}
 	p.mu.Unlock()
 	for _, f := range flows {
-		f.shaper.discard(f)
+		f.shaper.flush(f)
 	}
+
+	<-p.stopped
+	var step func()
+	step = func() {
+		wait, err := p.deliverDue(ctx)
+		if err != nil || ctx.Err() != nil || p.isEmpty() {
+			done()
+			return
+		}
+		time.AfterFunc(cmp.Or(wait, Quantum), step) // without a wait, a packet is still behind the CPU's work
+	}
+	step()
 }

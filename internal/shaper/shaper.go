@@ -14,6 +14,7 @@
 package shaper
 
 import (
+	"cmp"
 	"container/heap"
 	"context"
 	"math"
@@ -95,26 +96,6 @@ func (s *Shaper) Retire(successor *Shaper) {
 	s.transmitDueLocked()
 }
 
-// waitForArrival waits until a packet that departs at the given time arrives, which is sooner than planned
-// if a faster Shaper takes over. It fails if the timer's context is done first.
-func (s *Shaper) waitForArrival(t *timer.Timer, departure, planned time.Time) error {
-	for {
-		if successor := s.successor.Load(); successor != nil {
-			s = successor
-			departure = earlier(departure, time.Now())
-			planned = earlier(planned, s.ArrivalTime(departure))
-			continue
-		}
-		remaining := time.Until(planned)
-		if remaining <= 0 {
-			return nil
-		}
-		if err := t.Wait(min(remaining, PollInterval)); err != nil {
-			return err
-		}
-	}
-}
-
 // ArrivalTime adds the propagation delay, with jitter, to a departure time.
 func (s *Shaper) ArrivalTime(departure time.Time) time.Time {
 	delay := s.delay
@@ -136,10 +117,11 @@ func (s *Shaper) packetSize() int {
 func (s *Shaper) enqueue(f *flow, p *packet) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if p.pipe.ctx.Err() != nil {
-		return // discard may have run already
-	}
 	s.transmitDueLocked() // if the timer is late, p must not overtake what should have left by now
+	if p.pipe.ctx.Err() != nil {
+		s.transmitLocked(p) // flush may have run already
+		return
+	}
 
 	// The head start lets a flow that sends little pass the others, even if all their packets end together.
 	start := max(f.end, s.round-int64(s.packetSize()))
@@ -155,16 +137,22 @@ func (s *Shaper) enqueue(f *flow, p *packet) {
 	}
 }
 
-// discard removes the packets of a flow from the queue.
-func (s *Shaper) discard(f *flow) {
+// flush schedules the packets of a closed connection ahead of all others, so that no goroutine has to wait
+// for them. That holds up the others for about MaxBacklog.
+func (s *Shaper) flush(f *flow) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if f.queued == 0 {
 		return
 	}
 	f.queued = 0
+	slices.SortFunc(s.queue, func(a, b *queuedPacket) int { return cmp.Compare(a.end, b.end) }) // still a heap
+	for _, p := range s.queue {
+		if p.flow == f {
+			s.transmitLocked(p.packet)
+		}
+	}
 	s.queue = slices.DeleteFunc(s.queue, func(p *queuedPacket) bool { return p.flow == f })
-	heap.Init(&s.queue)
 	s.transmitDueLocked()
 }
 
@@ -185,24 +173,28 @@ func (s *Shaper) serveQueue(t *timer.Timer) {
 // transmitDueLocked starts the transmissions that are due. It dates them back to when they should
 // have started, so a late call costs no bandwidth.
 func (s *Shaper) transmitDueLocked() {
-	isRetired := s.isRetired()
-	for len(s.queue) > 0 && (isRetired || time.Until(s.idleAt) <= 0) {
+	for len(s.queue) > 0 && (s.isRetired() || time.Until(s.idleAt) <= 0) {
 		p := heap.Pop(&s.queue).(*queuedPacket)
 		s.round = max(s.round, p.start)
 		p.flow.queued--
-		if !isRetired {
-			transmission := time.Duration(math.Ceil(float64(len(*p.data)) * float64(time.Second) / s.bandwidth))
-			p.firstByte = later(p.firstByte, s.idleAt)
-			s.idleAt = p.firstByte.Add(transmission)
-			p.lastByte = later(p.lastByte, s.idleAt)
-			s.busy.Schedule(transmission)
-		}
-		p.forward()
+		s.transmitLocked(p.packet)
 	}
 	if len(s.queue) == 0 && s.stopTimer != nil {
 		s.stopTimer()
 		s.stopTimer = nil
 	}
+}
+
+// transmitLocked schedules the transmission of a packet after the latest one, and forwards it.
+func (s *Shaper) transmitLocked(p *packet) {
+	if !s.isRetired() {
+		transmission := time.Duration(math.Ceil(float64(len(*p.data)) * float64(time.Second) / s.bandwidth))
+		p.firstByte = later(p.firstByte, s.idleAt)
+		s.idleAt = p.firstByte.Add(transmission)
+		p.lastByte = later(p.lastByte, s.idleAt)
+		s.busy.Schedule(transmission)
+	}
+	p.forward()
 }
 
 func earlier(a, b time.Time) time.Time {

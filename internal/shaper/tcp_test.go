@@ -1,6 +1,7 @@
 package shaper_test
 
 import (
+	"errors"
 	"io"
 	"math"
 	"math/rand/v2"
@@ -38,7 +39,7 @@ func newPath(t *testing.T, delay time.Duration, bandwidth int64, tcp shaper.TCP)
 	p.link.Store(shaper.NewLink(delay, 0, bandwidth, new(metric.BusyTime), tcp))
 	p.from, p.to = net.Pipe()
 	p.from = shaper.NewConn(p.from, shaper.Route{Link: p.link.Load})
-	t.Cleanup(func() { assert.NoError(t, p.from.Close()) })
+	t.Cleanup(func() { assert.NoError(t, errors.Join(p.from.Close(), p.to.Close())) })
 	return p
 }
 

@@ -1,6 +1,7 @@
 package simnet
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"net"
@@ -178,9 +179,22 @@ func (c *conn) write(b []byte, cpu *simcpu.CPU) (n int, err error) {
 	}
 }
 
-// knowsPeerClosedLocked reports whether the end of the peer's stream has reached this host.
+// knowsPeerClosedLocked reports whether the end of the peer's stream has reached this host, along with all
+// that precedes it. A write thus never fails while a read would still wait for the network.
 func (c *conn) knowsPeerClosedLocked(now time.Time) bool {
-	return c.peer.err != nil && !now.Before(c.peer.lastArrival) && !c.network.isPartitionedLocked(c.peer.route)
+	if c.peer.err == nil || c.network.isPartitionedLocked(c.peer.route) {
+		return false
+	}
+	mtu := c.network.links[c.peer.route].MTU
+	for p := c.first; p != nil && !now.Before(p.arrival); p = p.next {
+		if p.buffer == nil {
+			return true
+		}
+		if p.exceedsMTU || mtu > 0 && len(p.unread) > mtu {
+			break
+		}
+	}
+	return false
 }
 
 // sendLocked gives a packet its time of arrival, and adds it to the peer's queue.
@@ -236,21 +250,24 @@ func (c *conn) failLocked(err error) {
 }
 
 func (c *conn) SetDeadline(t time.Time) error {
-	return errors.Join(c.SetReadDeadline(t), c.SetWriteDeadline(t))
+	return cmp.Or(c.SetReadDeadline(t), c.SetWriteDeadline(t))
 }
 
 func (c *conn) SetReadDeadline(t time.Time) error {
-	c.network.mu.Lock()
-	defer c.network.mu.Unlock()
-	c.readDeadline = t
-	c.readable.wakeNow()
-	return nil
+	return c.setDeadline(&c.readDeadline, &c.readable, t)
 }
 
 func (c *conn) SetWriteDeadline(t time.Time) error {
+	return c.setDeadline(&c.writeDeadline, &c.writable, t)
+}
+
+func (c *conn) setDeadline(deadline *time.Time, waiters *alarm, t time.Time) error {
 	c.network.mu.Lock()
 	defer c.network.mu.Unlock()
-	c.writeDeadline = t
-	c.writable.wakeNow()
+	if errors.Is(c.err, net.ErrClosed) {
+		return opError("set", c.peer.addr, c.err)
+	}
+	*deadline = t
+	waiters.wakeNow()
 	return nil
 }

@@ -44,6 +44,9 @@ func (l *listener) Accept() (net.Conn, error) {
 func (l *listener) Close() error {
 	l.network.mu.Lock()
 	defer l.network.mu.Unlock()
+	if l.closed {
+		return opError("close", l.addr, net.ErrClosed)
+	}
 	if l.network.listeners[l.addr] == l {
 		delete(l.network.listeners, l.addr)
 	}

@@ -5,8 +5,8 @@
 //	conn, err := network.Dialer("client")(ctx, "server:1")
 //
 // It keeps TCP's guarantee that the bytes of a connection arrive once and in order, so a partition
-// delays them but loses nothing. It has no long-lived goroutines. Package shaper adds bandwidth and
-// congestion control.
+// delays them but loses nothing. Its connections behave like sockets, as far as nettest.TestConn
+// can tell. It has no long-lived goroutines. Package shaper adds bandwidth and congestion control.
 package simnet
 
 import (

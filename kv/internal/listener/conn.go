@@ -45,8 +45,8 @@ type handshakingConn struct {
 	wrapper  atomic.Pointer[net.Conn] // set by Addr.WrapWrites
 }
 
-// writer returns the connection that takes the writes.
-func (c *handshakingConn) writer() net.Conn {
+// socket returns the connection, or its wrapper if it has one.
+func (c *handshakingConn) socket() net.Conn {
 	if wrapper := c.wrapper.Load(); wrapper != nil {
 		return *wrapper
 	}
@@ -54,10 +54,10 @@ func (c *handshakingConn) writer() net.Conn {
 }
 
 // Write implements net.Conn.
-func (c *handshakingConn) Write(p []byte) (int, error) { return c.writer().Write(p) }
+func (c *handshakingConn) Write(p []byte) (int, error) { return c.socket().Write(p) }
 
 // SetWriteDeadline implements net.Conn.
-func (c *handshakingConn) SetWriteDeadline(t time.Time) error { return c.writer().SetWriteDeadline(t) }
+func (c *handshakingConn) SetWriteDeadline(t time.Time) error { return c.socket().SetWriteDeadline(t) }
 
 // moveToLocked moves the connection to the back of a stage, or out of all stages if stage is nil.
 // The caller must hold listener.mu.
@@ -104,14 +104,14 @@ func (c *handshakingConn) Read(p []byte) (int, error) {
 		return n, nil
 	}
 	if c.handshakeDone.Load() {
-		return c.Conn.Read(p)
+		return c.socket().Read(p)
 	}
 
 	c.releaseCPU()
 	if c.bytesRead > maxHandshakeInput {
 		return 0, errHandshakeTooLong
 	}
-	n, err := c.Conn.Read(p)
+	n, err := c.socket().Read(p)
 	c.bytesRead += n
 	if err == nil {
 		c.acquireCPU()
@@ -140,7 +140,7 @@ func (c *handshakingConn) SetDeadline(t time.Time) error {
 	if t.IsZero() {
 		c.finishHandshake(true)
 	}
-	return c.Conn.SetDeadline(t)
+	return c.socket().SetDeadline(t)
 }
 
 // SetReadDeadline implements net.Conn. Clearing the deadline marks the handshake as successful.
@@ -148,7 +148,7 @@ func (c *handshakingConn) SetReadDeadline(t time.Time) error {
 	if t.IsZero() {
 		c.finishHandshake(true)
 	}
-	return c.Conn.SetReadDeadline(t)
+	return c.socket().SetReadDeadline(t)
 }
 
 // Close implements net.Conn.
@@ -158,7 +158,7 @@ func (c *handshakingConn) Close() error {
 		_ = c.state.Close() // the connection's own error matters more
 	}
 	c.wrapOnce.Do(func() {}) // nothing would close a later wrapper
-	return c.writer().Close()
+	return c.socket().Close()
 }
 
 // RemoteAddr implements net.Conn. The result is an Addr.
@@ -179,9 +179,9 @@ func (a Addr) ConnState() io.Closer { return a.conn.state }
 // Disconnect closes the connection and logs the reason, subject to rate limiting.
 func (a Addr) Disconnect(reason string) { a.conn.listener.reject(a.conn, reason) }
 
-// WrapWrites passes the socket to wrap, whose result takes over the connection's Write,
-// SetWriteDeadline and Close. Only the first call has an effect, and none after the connection has
-// been closed.
+// WrapWrites passes the socket to wrap, whose result takes over all later calls, but must pass reads
+// through, because one may be in progress. Only the first call has an effect, and none after the
+// connection has been closed.
 func (a Addr) WrapWrites(wrap func(net.Conn) net.Conn) {
 	a.conn.wrapOnce.Do(func() { a.conn.wrapper.Store(new(wrap(a.conn.Conn))) })
 }

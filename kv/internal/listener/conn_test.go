@@ -2,6 +2,7 @@ package listener
 
 import (
 	"net"
+	"os"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,12 +17,13 @@ import (
 // A shaper recognizes the last alert of TLS by its deadline, and does not make it wait.
 func TestWrapperGetsTheWriteDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		socket, _ := net.Pipe()
+		socket, peer := net.Pipe()
+		defer peer.Close() //nolint:errcheck // the test is done with it
 		conn := &handshakingConn{Conn: socket}
 		Addr{conn: conn}.WrapWrites(func(inner net.Conn) net.Conn {
 			return shaper.NewConn(inner, shaper.Route{NIC: shaper.New(0, 0, 100e3, new(metric.BusyTime))})
 		})
-		defer conn.writer().Close()              //nolint:errcheck // the test is done with it
+		defer conn.socket().Close()              //nolint:errcheck // the test is done with it
 		_, err := conn.Write(make([]byte, 6000)) // fills the send buffer
 		require.NoError(t, err)
 
@@ -30,5 +32,20 @@ func TestWrapperGetsTheWriteDeadline(t *testing.T) {
 		_, err = conn.Write(make([]byte, 24))
 		require.NoError(t, err)
 		assert.Zero(t, time.Since(start))
+	})
+}
+
+// A wrapper that missed a change of the deadline would fail the writes after the handshake.
+func TestWrapperGetsBothDeadlines(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		socket, _ := net.Pipe()
+		conn := &handshakingConn{Conn: socket}
+		Addr{conn: conn}.WrapWrites(func(inner net.Conn) net.Conn {
+			return shaper.NewConn(inner, shaper.Route{NIC: shaper.New(0, 0, 100e3, new(metric.BusyTime))})
+		})
+		defer conn.socket().Close() //nolint:errcheck // the test is done with it
+		require.NoError(t, conn.SetDeadline(time.Now()))
+		_, err := conn.Write([]byte{1})
+		assert.ErrorIs(t, err, os.ErrDeadlineExceeded)
 	})
 }
