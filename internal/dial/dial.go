@@ -7,13 +7,15 @@
 package dial
 
 import (
+	"slices"
+
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 )
 
 // To returns a client connection to address, which has the form host:port. Like grpc.NewClient, it
 // does no I/O. The connection is plaintext unless options say otherwise, and it resolves the host
-// name again each time it dials.
+// name again each time it dials. It never retries an RPC in a tight loop.
 //
 // The connection ignores proxies from the environment. A proxy that cannot reach the members would
 // partition the cluster, and any proxy would distort measurements.
@@ -23,5 +25,5 @@ func To(address string, options ...grpc.DialOption) (*grpc.ClientConn, error) {
 		grpc.WithNoProxy(),
 	}
 	//nolint:forbidigo // this is the wrapper that all other code must use
-	return grpc.NewClient("passthrough:///"+address, append(defaults, options...)...)
+	return grpc.NewClient("passthrough:///"+address, slices.Concat(defaults, paceAttempts(), options)...)
 }
