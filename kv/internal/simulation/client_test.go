@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"strings"
 	"time"
 
@@ -11,6 +12,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"raftlab/internal/dial"
+	"raftlab/internal/shaper"
 	"raftlab/internal/timer"
 	"raftlab/kv/client"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
@@ -26,12 +29,28 @@ func (s *simulation) newClient(host string, rng *rand.Rand, machines ...*machine
 		Endpoints:      endpoints,
 		Unary:          rng.IntN(4) == 0,
 		AttemptTimeout: time.Duration(rng.IntN(2)) * 2 * time.Second,
-		DialOptions:    []grpc.DialOption{grpc.WithContextDialer(s.net.Dialer(host))},
+		DialOptions:    []grpc.DialOption{grpc.WithContextDialer(s.clientDialer(host))},
 	})
 	if err != nil {
 		panic(err)
 	}
 	return c
+}
+
+// clientDialer returns the dialer of a client. For half of the seeds, every other host is distant, and so learns
+// of each fault only after a delay.
+func (s *simulation) clientDialer(host string) dial.Func {
+	connect := s.net.Dialer(host)
+	if isDistant := s.seed%13%2 == 0 && host[len(host)-1]%2 == 1; !isDistant {
+		return connect
+	}
+	return func(ctx context.Context, address string) (net.Conn, error) {
+		conn, err := connect(ctx, address)
+		if err != nil {
+			return nil, err
+		}
+		return shaper.Delay(conn, 20*time.Millisecond), nil
+	}
 }
 
 // writer is the part of the API that a client and a session have in common.
