@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/internal/testutil"
+	"raftlab/kv/internal/replica"
 	"raftlab/kv/internal/storage/storagetest"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
@@ -150,6 +151,21 @@ func TestFullDiskCausesNoLoopOfSnapshots(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A follower rejects no writes, so only this warning says why its WAL keeps growing.
+func TestSnapshotThatDoesNotFitIsLogged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startTightCluster(t, 3)
+		for i := range tightKeys {
+			require.NoError(t, c.put(i))
+		}
+		c.disks[2].SetCapacity(2*tightDataSize + tightDataSize/2) // the WAL and half a snapshot
+		time.Sleep(replica.LimitLogInterval * 3 / 2)
+		assert.Zero(t, c.snapshots[2].Load())
+		assert.Equal(t, 2, c.logs[2].Count("postponed a snapshot"))
+		assert.Zero(t, c.logs[1].Count("postponed a snapshot"))
+	})
 }
 
 // A snapshot that frees less than an eighth of its size has to wait, but it does come.

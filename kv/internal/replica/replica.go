@@ -96,7 +96,7 @@ func New(cfg Config, log Log, store *kv.Store) (*Replica, error) {
 		wakeTimer:  wakeTimer{timer: time.NewTimer(time.Hour)},
 		applyQueue: newWorkQueue(resetSlice[*applyTask]),
 		walQueue:   newWorkQueue((*walWork).reset),
-		saved:      savedSnapshots{lock: make(chan struct{}, 1)},
+		saved:      savedSnapshots{lock: make(chan struct{}, 1), noRoomLog: rate.Sometimes{Interval: LimitLogInterval}},
 		quit:       make(chan struct{}),
 		done:       make(chan struct{}),
 

@@ -8,6 +8,8 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"raftlab/internal/metric"
 	"raftlab/kv"
 )
@@ -39,7 +41,8 @@ type savedSnapshots struct {
 	coveredWALBytes atomic.Int64 // the part of walBytes that the latest snapshot covers
 	recoveredCommit uint64       // the commit index at the start
 
-	attempts metric.SpanLog // to write a local snapshot
+	attempts  metric.SpanLog // to write a local snapshot
+	noRoomLog rate.Sometimes // see Replica.maybeSaveSnapshot
 }
 
 // SnapshotSaves returns the live log of the recent attempts to write a snapshot of the store to disk.
@@ -49,12 +52,18 @@ func (r *Replica) SnapshotSaves() *metric.SpanLog { return &r.saved.attempts }
 // after every write to the WAL, because a snapshot may become due, or become possible, after the
 // last write.
 func (r *Replica) maybeSaveSnapshot() {
-	if r.cfg.WAL == nil {
+	if r.cfg.WAL == nil || r.saved.inProgress.Load() || !r.isSnapshotDue() && !r.needsDiskSpace() {
 		return
 	}
-	if isWanted := r.isSnapshotDue() || r.needsDiskSpace(); isWanted && r.cfg.WAL.HasRoomForSnapshot(r.store.Size()) {
+	size := r.store.Size()
+	if r.cfg.WAL.HasRoomForSnapshot(size) {
 		r.SaveSnapshot()
+		return
 	}
+	r.saved.noRoomLog.Do(func() {
+		r.cfg.Logger.Warn("postponed a snapshot, because it would not fit on the disk; delete keys or add disk space",
+			"snapshot_bytes", size)
+	})
 }
 
 // needsDiskSpace reports whether the disk is low on space, and a snapshot should free some now.
