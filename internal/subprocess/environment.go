@@ -37,7 +37,7 @@ func RecordedEnv() []string {
 // AbbreviateHome replaces the user's home directory at the start of a path with "~", as a shell does.
 func AbbreviateHome(path string) string {
 	home, err := os.UserHomeDir()
-	if err != nil {
+	if err != nil || home == "/" {
 		return path
 	}
 	relative, err := filepath.Rel(home, path)

@@ -16,4 +16,7 @@ func TestAbbreviateHome(t *testing.T) {
 	} {
 		assert.Equal(t, want, AbbreviateHome(path))
 	}
+
+	t.Setenv("HOME", "/") // as in a container whose user has no account
+	assert.Equal(t, "/tmp", AbbreviateHome("/tmp"))
 }
