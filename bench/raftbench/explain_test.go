@@ -59,6 +59,10 @@ var bottlenecks = []bottleneck{
 		flags: "--op get --rate 110 --arrivals even", runsByDefault: true,
 	},
 	{limit: "linger", planted: "40ms", relaxed: "10ms", flags: "-c 1 --batching linger"},
+	{ // It bounds how far the leader gets ahead of its slow disk.
+		limit: "log-retention", planted: "32KiB", relaxed: "128KiB",
+		flags: "-c 1 --value-size 16KiB --storage wal --raft-loop early-apply --disk-delay 1ms --disk-delay@1 50ms",
+	},
 	{limit: "max-message-size", planted: "1KiB", relaxed: "4KiB", flags: "-c 1 --value-size 1KiB --peer-transport unary"},
 	{
 		limit: "max-request-size", planted: "4KiB", relaxed: "16KiB",
@@ -71,8 +75,8 @@ var bottlenecks = []bottleneck{
 	{limit: "tcp-buffer", planted: "64KiB", relaxed: "256KiB", flags: "-c 1 --value-size 128KiB"},
 }
 
-// limitsWithoutBottleneck gives the reason for each limit that cannot slow a load down.
-var limitsWithoutBottleneck = map[string]string{}
+// limitsWithoutBottleneck gives the reason for each limit that cannot slow a simulated load down.
+var limitsWithoutBottleneck = map[string]string{"memory-limit": "it requires real time"}
 
 func isExplainSoak() bool { return os.Getenv("RAFTLAB_EXPLAIN") != "" }
 
