@@ -29,16 +29,8 @@ func LagSection(r *report.Report) doc.Section {
 			charts = append(charts, c)
 		}
 	}
+	chart.ShareAxes(charts)
 	return doc.Section{ID: "lag", Title: "Follower lag", Detail: doc.Full, Blocks: []doc.Block{Figures(r.Run, charts)}}
-}
-
-// TimeSeries returns the time series among the details of a variant.
-func TimeSeries(run *results.Run, variant string) doc.Charts {
-	charts := timeSeriesCharts(run, variant)
-	if t := mostLaggingTrial(run, variant); t != nil && !t.LeftFollowerBehind() {
-		charts = append(charts, lagChart(t))
-	}
-	return Figures(run, charts)
 }
 
 // mostLaggingTrial returns the trial of a variant with the highest lag, preferring those that left a

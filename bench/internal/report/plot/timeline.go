@@ -61,6 +61,12 @@ func timelineCharts(r *report.Report) []*chart.Chart {
 	for _, v := range variants[:min(len(variants), maxTimelines)] {
 		charts = append(charts, timelineChart(r, v))
 	}
+	chart.ShareAxes(charts)
+	for _, c := range charts {
+		if peak := chart.Highest(c.Series...); peak > c.Y.At(1) {
+			c.AddCaption(fmt.Sprintf("Throughput peaks at %s ops/s, off the scale.", humanize.Count(peak)))
+		}
+	}
 	return charts
 }
 
@@ -121,10 +127,9 @@ func timelineChart(r *report.Report, v *answer.VariantSummary) *chart.Chart {
 		}
 	}
 	slices.Sort(rates)
-	var peak, top float64
+	var top float64
 	if len(rates) > 0 {
-		peak = rates[len(rates)-1]
-		top = min(peak, maxBurst*rates[len(rates)/2])
+		top = min(rates[len(rates)-1], maxBurst*rates[len(rates)/2])
 	}
 
 	downtime := r.FormatDowntime(&v.Variant, func(metric string) stats.Estimate {
@@ -148,9 +153,6 @@ func timelineChart(r *report.Report, v *answer.VariantSummary) *chart.Chart {
 	if v.Trials > 1 {
 		c.AddCaption(fmt.Sprintf("This is repetition %d, whose %s is closest to the median of the %d trials.",
 			t.Repetition, timelineMetric(r, v).Quantity, v.Trials))
-	}
-	if peak > c.Y.At(1) {
-		c.AddCaption(fmt.Sprintf("Throughput peaks at %s ops/s, off the scale.", humanize.Count(peak)))
 	}
 	return c
 }

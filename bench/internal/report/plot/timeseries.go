@@ -1,13 +1,49 @@
 package plot
 
 import (
+	"cmp"
+
 	"raftlab/bench/internal/analysis/answer"
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 	"raftlab/internal/humanize"
 	"raftlab/internal/xslices"
 )
+
+// TimeSeries returns the time series among the details of each variant, by its ID. Those of one quantity have the
+// same axes in all variants that are compared with each other, and in their A/A controls.
+func TimeSeries(r *report.Report) map[string]doc.Charts {
+	type group struct {
+		result *answer.Result
+		title  string
+	}
+	groups := map[group][]*chart.Chart{}
+	byVariant := map[string][]*chart.Chart{}
+	for _, v := range r.Run.Variants {
+		charts := timeSeriesCharts(r.Run, v.ID)
+		if t := mostLaggingTrial(r.Run, v.ID); t != nil && !t.LeftFollowerBehind() {
+			charts = append(charts, lagChart(t))
+		}
+		byVariant[v.ID] = charts
+		result := r.ResultOf(cmp.Or(r.ComparisonOf(v.ID).Baseline, v.ID)) // a control has no result of its own
+		for _, c := range charts {
+			g := group{result: result, title: c.Title}
+			groups[g] = append(groups[g], c)
+		}
+	}
+	for _, charts := range groups {
+		chart.ShareAxes(charts)
+	}
+
+	figures := map[string]doc.Charts{}
+	for id, charts := range byVariant {
+		figures[id] = Figures(r.Run, charts)
+	}
+	return figures
+}
 
 // timeSeriesCharts plots a variant's throughput and latency over the measurement window, with one
 // line per repetition. It returns nil if the trials have no time series.

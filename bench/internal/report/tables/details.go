@@ -14,7 +14,7 @@ import (
 )
 
 // variantDetails returns what the page shows when a variant's row is expanded.
-func variantDetails(r *report.Report, v *answer.VariantSummary, columns []column) []doc.Block {
+func variantDetails(r *report.Report, v *answer.VariantSummary, columns []column, timeSeries doc.Charts) []doc.Block {
 	profile := doc.Commands{Items: profiles.OtherCommands(r, v.Variant.ID)}
 	if command := profiles.CPUCommand(r, v.Variant.ID); command != "" {
 		profile = doc.Commands{Title: "CPU profile", Items: []doc.Command{{Line: command}}}
@@ -28,7 +28,7 @@ func variantDetails(r *report.Report, v *answer.VariantSummary, columns []column
 		doc.Paragraph{Text: origin, Tone: doc.Soft},
 		Resources(v),
 		detailedMetrics(r, v, columns),
-		plot.TimeSeries(r.Run, v.Variant.ID),
+		timeSeries,
 		profile,
 	}
 }
@@ -39,7 +39,7 @@ func loadDetailsSection(r *report.Report, columns []column) doc.Section {
 	v := &r.Summary.Variants[0]
 	return doc.Section{ID: "details", Title: "Details", Detail: doc.Full, Blocks: []doc.Block{
 		describeFailure(v),
-		plot.TimeSeries(r.Run, v.Variant.ID),
+		plot.TimeSeries(r)[v.Variant.ID],
 		doc.Fold{Title: "All metrics", Blocks: []doc.Block{detailedMetrics(r, v, columns)}},
 	}}
 }

@@ -75,6 +75,7 @@ func expandableTable(r *report.Report, list variantList) doc.ExpandableTable {
 	for _, c := range list.Columns {
 		t.Columns = append(t.Columns, doc.Column{Heading: c.Name, Hint: c.Title})
 	}
+	timeSeries := plot.TimeSeries(r)
 	for _, group := range list.Groups {
 		rows := doc.RowGroup{Title: group.Title}
 		if group.Plot != nil {
@@ -85,7 +86,7 @@ func expandableTable(r *report.Report, list variantList) doc.ExpandableTable {
 				ID:      v.Variant.ID,
 				Name:    v.Name,
 				Remark:  annotation(v.VariantSummary),
-				Details: variantDetails(r, v.VariantSummary, list.detailColumns),
+				Details: variantDetails(r, v.VariantSummary, list.detailColumns, timeSeries[v.Variant.ID]),
 			}
 			if group.Plot != nil {
 				row.Plot = group.Plot.DotHTML(v.Plotted)

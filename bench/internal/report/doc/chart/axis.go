@@ -20,6 +20,7 @@ type Axis struct {
 	// WidestLabel tells a horizontal [Log] axis how much room a tick needs.
 	WidestLabel string
 
+	lo, hi float64 // the values that Linear or Fit was asked to cover
 	scale  scale.Quantitative
 	round  []float64 // the values of the ticks
 	powers []float64 // those that a Log axis falls back to if round is too dense
@@ -49,7 +50,7 @@ func Linear(hi float64) Axis {
 		}
 	}
 	steps := math.Ceil(hi / step)
-	a := Axis{scale: &scale.Linear{Max: steps * step, Clamp: true}}
+	a := Axis{hi: hi, scale: &scale.Linear{Max: steps * step, Clamp: true}}
 	for i := 0.0; i <= steps; i++ {
 		a.round = append(a.round, i*step)
 	}
@@ -93,10 +94,38 @@ func needsLogScale(lo, hi float64) bool { return lo > 0 && hi > 10*lo }
 // Fit returns an axis that covers the values from lo to hi. It is logarithmic if they span more
 // than a factor of ten, and otherwise starts at zero.
 func Fit(lo, hi float64) Axis {
+	a := Linear(hi)
 	if needsLogScale(lo, hi) {
-		return Log(lo, hi)
+		a = Log(lo, hi)
 	}
-	return Linear(hi)
+	a.lo = lo
+	a.hi = hi
+	return a
+}
+
+// ShareAxes gives the same axes to charts that are meant to be compared, so that equal values have equal
+// positions. Each axis must be from [Linear] or [Fit]. It keeps its title and its format.
+func ShareAxes(charts []*Chart) {
+	var xs, ys []*Axis
+	for _, c := range charts {
+		xs = append(xs, &c.X)
+		ys = append(ys, &c.Y)
+	}
+	fitTogether(xs)
+	fitTogether(ys)
+}
+
+// fitTogether makes each axis cover the values of all.
+func fitTogether(axes []*Axis) {
+	lo := math.Inf(1)
+	hi := 0.0
+	for _, a := range axes {
+		lo = min(lo, a.lo)
+		hi = max(hi, a.hi)
+	}
+	for _, a := range axes {
+		*a = Fit(lo, hi).Labeled(a.Title, a.Format)
+	}
 }
 
 // Exact returns a horizontal axis from lo to hi, for the values that a setting was given.
