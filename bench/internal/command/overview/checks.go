@@ -50,9 +50,9 @@ func partChecks(r *report.Report, shown map[string]bool) doc.Section {
 func briefChecks(o *Overview) doc.Section {
 	return doc.Section{ID: page.ChecksID, Blocks: []doc.Block{
 		doc.Note{Severity: doc.Warning, Items: missingParts(o)},
+		noiseLine(o),
 		doc.Note{Severity: doc.Passed, Text: strings.TrimSuffix(readBackCheck(o.Reports()), ".")},
 		doc.Commands{Items: paths(o)},
-		noiseLine(o),
 	}}
 }
 
@@ -63,7 +63,7 @@ func fullChecks(o *Overview) doc.Section {
 	return doc.Section{ID: page.ChecksID, Title: "Checks", Blocks: []doc.Block{
 		doc.Paragraph{Text: readBackCheck(reports)},
 		page.Warnings(warnings(reports, true)),
-		noiseLine(o),
+		noiseRemedies(o),
 		page.PassedChecks(controlChecks(reports)),
 		page.Glossary(),
 		doc.Fold{Title: "Machine and build", Blocks: []doc.Block{machine}},
@@ -120,7 +120,7 @@ func controlChecks(reports []*report.Report) []string {
 }
 
 // warnings returns each distinct warning once, after the names of its experiments unless all have
-// it. Those about noise have no remedy, because the noiseLine has one for all.
+// it. Those about noise have no remedy, because noiseRemedies has one for each part.
 func warnings(reports []*report.Report, includesNoise bool) []string {
 	var warnings []string
 	experiments := map[string][]string{}

@@ -15,40 +15,42 @@ import (
 	"raftlab/bench/internal/study/all"
 )
 
-// Noise in any number of parts gets one line, whose command repeats them with the user's settings.
+// Noise in any number of parts gets one line. The page has the commands that repeat them with the user's settings.
 func TestNoiseGetsOneLine(t *testing.T) {
-	o := saveOverview(t, t.TempDir(), ThroughputID, BatchingID, ChunkSizeID)
+	o := saveOverview(t, t.TempDir(), ThroughputID, BatchingID, ChunkingID, ChunkSizeID)
 	for _, r := range o.Reports() {
 		r.Run.Request = request.Request{Program: "bin/raftbench", Experiment: r.Run.Experiment.Name}.
 			WithMeasure("repetitions", "12").WithSetting("tls", "on")
 	}
 	quiet := o.Digest().Text()
 	assert.NotContains(t, quiet, "Noise may")
+	assert.NotContains(t, renderPage(t, o), "Noise may")
 
 	short := warning.ShortWindow.New()
 	short.Estimate.Center = 3
 	o.Runs[ThroughputID].Summary.Warnings.Add(warning.BusyMachine.New())
 	o.Runs[ChunkSizeID].Summary.Warnings.Add(warning.ControlInconclusive.New(), short)
-	const command = "bin/raftbench run throughput --tls on --repetitions 24; " +
-		"bin/raftbench run chunk-size-short --tls on --duration 3s --repetitions 12"
-	const line = `Noise may affect "Throughput and latency" and "Chunk size". To measure again:  ` + command
-	assert.Equal(t, strings.Replace(quiet, "\nSummary", line+"\n\nSummary", 1), o.Digest().Text())
+	o.Runs[ChunkingID].Summary.Warnings.Add(warning.BusyMachine.New()) // its table has no figures
+	const line = "! Noise may affect throughput and chunk-size; the report has the remedy\n"
+	assert.Equal(t, strings.Replace(quiet, "✓ Read-back", line+"✓ Read-back", 1), o.Digest().Text())
 
 	page := renderPage(t, o)
 	assert.Contains(t, page, "the machine was busy")
-	assert.Contains(t, page, command)
+	assert.Contains(t, page, ">bin/raftbench run throughput --tls on --repetitions 24<")
+	assert.Contains(t, page, ">bin/raftbench run chunk-size-short --tls on --duration 3s --repetitions 12<")
+	assert.NotContains(t, page, "run chunking-short")
 	assert.NotContains(t, page, "try --")
 }
 
 // The first table gives no advice, but its figures lead the page.
 func TestNoiseLineCoversTheFirstTable(t *testing.T) {
 	run := simulateThroughput(t, nil, func(map[string]string) float64 { return 10e3 })
-	lineOf := func(run *results.Run) doc.Commands {
+	lineOf := func(run *results.Run) doc.Note {
 		return noiseLine(&Overview{Runs: map[string]*report.Report{ThroughputID: all.NewReport(ThroughputID, run)}})
 	}
 	assert.Empty(t, lineOf(run).Items)
 
 	noisy := lineOf(disturb(run, run.Design.Controls()[0].Variant, 1, 1.6))
 	require.Len(t, noisy.Items, 1)
-	assert.Contains(t, noisy.Items[0].Purpose, throughputTitle)
+	assert.Contains(t, noisy.Items[0], ThroughputID)
 }

@@ -2,8 +2,6 @@ package overview
 
 import (
 	"slices"
-	"strconv"
-	"strings"
 
 	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/report"
@@ -22,24 +20,40 @@ var noiseWarnings = []warning.Kind{
 
 func isNoise(w warning.Warning) bool { return slices.Contains(noiseWarnings, w.Kind) }
 
-// noiseLine names the parts that noise may have affected or has left without advice, and gives the command
-// that repeats them. It is empty if there are none.
-func noiseLine(o *Overview) doc.Commands {
-	var titles, commands []string
+// isNoisy reports whether noise may have changed the figures of the part's run, or has left it without advice.
+func (p Part) isNoisy(r *report.Report) bool {
+	if p.hasOnlyOutcomes {
+		return false
+	}
+	givesAdvice := p.present != nil
+	return givesAdvice && isTooImprecise(r) || slices.ContainsFunc(r.Summary.Warnings, isNoise)
+}
+
+// noiseLine names the noisy parts in the terminal. It is empty if there are none.
+func noiseLine(o *Overview) doc.Note {
+	var ids []string
 	for part, r := range o.measuredParts() {
-		givesAdvice := part.present != nil
-		if givesAdvice && isTooImprecise(r) || slices.ContainsFunc(r.Summary.Warnings, isNoise) {
-			titles = append(titles, strconv.Quote(part.title))
-			commands = append(commands, page.RemeasureCommand(r, r.Summary.Warnings))
+		if part.isNoisy(r) {
+			ids = append(ids, part.ID)
 		}
 	}
-	if len(titles) == 0 {
-		return doc.Commands{}
+	if len(ids) == 0 {
+		return doc.Note{}
 	}
-	return doc.Commands{Items: []doc.Command{{
-		Purpose: "Noise may affect " + humanize.List(titles) + ". To measure again:",
-		Line:    strings.Join(commands, "; "),
-	}}}
+	text := "Noise may affect " + humanize.List(ids) + "; the report has the remedy"
+	return doc.Note{Severity: doc.Warning, Items: []string{text}}
+}
+
+// noiseRemedies has the command that repeats each noisy part, for the page.
+func noiseRemedies(o *Overview) doc.Commands {
+	remedies := doc.Commands{Title: "Noise may affect these parts. To measure them again:"}
+	for part, r := range o.measuredParts() {
+		if part.isNoisy(r) {
+			command := doc.Command{Purpose: part.title, Line: page.RemeasureCommand(r, r.Summary.Warnings)}
+			remedies.Items = append(remedies.Items, command)
+		}
+	}
+	return remedies
 }
 
 // isTooImprecise reports whether a run lacks advice for a load because its confidence intervals are too wide.

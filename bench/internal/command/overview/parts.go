@@ -39,6 +39,8 @@ type Part struct {
 	title   string
 	topic   string                       // labels the part's line in the summary
 	present func(*report.Report) finding // nil for the first part, which has several sections and no advice
+	// hasOnlyOutcomes is set if the part shows no figures, but only which variants work. Noise cannot change that.
+	hasOnlyOutcomes bool
 }
 
 // finding is what a part shows of its run. Any field may be empty.
@@ -77,7 +79,7 @@ var Parts = []Part{
 	{
 		ID: ChunkingID, Experiment: "chunking-short", Pointless: pointlessChunking,
 		RecordedTime: 7 * time.Second,
-		title:        "Messages above the size limit", topic: "Chunking", present: presentChunking,
+		title:        "Messages above the size limit", topic: "Chunking", present: presentChunking, hasOnlyOutcomes: true,
 	},
 	{
 		ID: MessageLimitID, Experiment: "message-limit-short", Pointless: pointlessLimits,
