@@ -131,7 +131,7 @@ func (c comparison) table(
 	const barWidth = 12 // in characters
 	t := doc.Table{Columns: slices.Concat(
 		doc.TextColumns(subject), doc.NumberColumns(primary), doc.TextColumns(""),
-		doc.NumberColumns("change", phrase.CILabel), doc.TextColumns(tables.AdviceHeading),
+		doc.NumberColumns("change", phrase.CILabel), doc.VerdictColumn(tables.AdviceHeading),
 	)}
 	for _, other := range others {
 		t.Columns = append(t.Columns, doc.NumberColumns(other.heading)...)

@@ -485,6 +485,13 @@ func TestFirstTableOfThePageLeadsWithResults(t *testing.T) {
 	assert.Len(t, names, 7, "each row has its own name")
 }
 
+// A phone has no room for the column with the advice, so the name of each row repeats it.
+func TestPageHasTheAdviceBelowEachName(t *testing.T) {
+	page := renderPage(t, saveOverview(t, t.TempDir(), BatchingID, MixedSizesID))
+	assert.Contains(t, page, `>none<b class="verdict">avoid</b></th>`)
+	assert.Contains(t, page, `>paced<b class="verdict">use</b></th>`)
+}
+
 // Each row differs from its neighbors in one setting, so neither is blamed for the cost of the other.
 func TestAppendSizesAreTwoLinesOfThreeSizes(t *testing.T) {
 	r := all.NewReport(AppendSizeID, simulateAppendSizes(t))

@@ -32,6 +32,7 @@ func init() { //nolint:gochecknoinits // the templates and blocksHTML refer to e
 		"stylesheet":  func() template.CSS { return template.CSS(stylesheet) }, //nolint:gosec // embedded
 		"splitAtLink": splitAtLink,
 		"barLength":   barLength,
+		"verdictOf":   Table.verdictOf,
 		"isAlert":     func(n Note) bool { return n.Severity == Alert },
 		"isBanner":    func(n Note) bool { return n.Severity >= Warning },
 		"unavailable": func() string { return unavailable },

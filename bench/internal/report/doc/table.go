@@ -35,6 +35,9 @@ type Column struct {
 	Hint string
 	// Priority says whether a terminal may drop the column.
 	Priority Priority
+	// IsVerdict marks the column that judges each row of a [Table]. A phone shows its cells below the names of the
+	// rows, so that they are visible without scrolling.
+	IsVerdict bool
 }
 
 // Priority orders the columns that a terminal drops if a table is too wide. Bars go first, and then
@@ -71,6 +74,17 @@ func NumberColumns(headings ...string) []Column {
 		columns[i].Numeric = true
 	}
 	return columns
+}
+
+// VerdictColumn returns a left-aligned column with IsVerdict, as a list like those of [TextColumns].
+func VerdictColumn(heading string) []Column { return []Column{{Heading: heading, IsVerdict: true}} }
+
+// verdictOf returns a row's cell in the column with IsVerdict, or "" if there is none.
+func (t Table) verdictOf(row []string) string {
+	if i := slices.IndexFunc(t.Columns, func(c Column) bool { return c.IsVerdict }); i >= 0 && i < len(row) {
+		return row[i]
+	}
+	return ""
 }
 
 // AddRow appends a row or, given a single cell, a subheading.

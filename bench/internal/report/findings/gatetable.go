@@ -22,7 +22,7 @@ func gateTable(r *report.Report, g *answer.Gate) doc.Table {
 	t := doc.Table{Columns: slices.Concat(
 		doc.TextColumns("load"),
 		doc.NumberColumns(results.MetricByKey(first.Metric).Name, "baseline", "change ["+phrase.CILabel+"]", "max loss"),
-		doc.TextColumns("verdict"),
+		doc.VerdictColumn("verdict"),
 	)}
 	shown := map[string]bool{"": true}
 	if row := decisiveRow(g); row != nil && row.Problem != nil {

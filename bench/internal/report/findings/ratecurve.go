@@ -125,7 +125,7 @@ func ratesTable(r *report.Report) doc.Table {
 			headings = append(headings, phrase.IntervalHeading(tails))
 		}
 	}
-	t := doc.Table{Columns: slices.Concat(doc.NumberColumns(headings...), doc.TextColumns(""))}
+	t := doc.Table{Columns: slices.Concat(doc.NumberColumns(headings...), doc.VerdictColumn(""))}
 	for _, curve := range r.Answer.Results {
 		if len(r.Answer.Results) > 1 {
 			t.AddRow(r.FormatConditions(curve.Conditions))

@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -16,6 +17,7 @@ import (
 	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/experiment/design"
 	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/page"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/eventscript"
@@ -197,6 +199,26 @@ func TestChromium(t *testing.T) {
 				assert.LessOrEqual(t, height, 5*900, name)
 			}
 		}
+	}
+}
+
+// In a browser, the verdict of a row appears once and needs no scrolling, however wide its table is.
+func TestChromiumShowsVerdicts(t *testing.T) {
+	testutil.SkipIfShort(t)
+	const probe = `<script>addEventListener("load", () => {
+  const box = document.querySelector(".scroll");
+  const shown = [...box.querySelectorAll("*")].filter(e => e.textContent === "avoid" && e.offsetWidth > 0);
+  document.body.dataset.visible = shown.length === 1 &&
+    shown[0].getBoundingClientRect().right <= box.getBoundingClientRect().right;
+});</script>`
+	table := doc.Table{Columns: slices.Concat(
+		doc.TextColumns("variant"), doc.NumberColumns("a", "b", "c", "d", "e"), doc.VerdictColumn("advice"),
+	)}
+	table.AddRow(slices.Concat([]string{"none"}, slices.Repeat([]string{"[-45%, -23%]"}, 5), []string{"avoid"})...)
+	page := reporttest.Render(t, doc.Document{Intro: []doc.Block{table}}.WriteHTML)
+	for _, window := range []string{"1400,900", "500,900"} {
+		dom := openInBrowser(t, strings.Replace(page, "<body>", "<body>"+probe, 1), window)
+		assert.Equal(t, `<body data-visible="true">`, regexp.MustCompile(`<body[^>]*>`).FindString(dom), window)
 	}
 }
 
