@@ -49,11 +49,14 @@ func presentAppendSizes(c comparison) finding {
 	if with == nil || without == nil || !c.recommendsDefault() || !c.result.Avoids(without.Variant) {
 		return f
 	}
-	f.advice = "Keep the appends pipelined."
+	if !hasGroupCommit(&c.baseline.Variant) { // each append then needs an fsync, even if it is pipelined
+		return f
+	}
+	f.advice = "If the log has group commit, keep the appends pipelined."
 	f.reason = "Small appends then share an fsync. Sent one at a time, each waits for its own."
 	if lossWith, lossWithout := describeDecrease(with), describeDecrease(without); lossWith != "" && lossWithout != "" {
-		f.summary = fmt.Sprintf("On a slow disk, pipeline the appends. From %s to %d, throughput falls by %s, "+
-			"or by %s without pipelining.", describeEntries(c.Run.Variant(with.Baseline)),
+		f.summary = fmt.Sprintf("On a slow disk with group commit, pipeline the appends. From %s to %d, throughput "+
+			"falls by %s, or by %s without pipelining.", describeEntries(c.Run.Variant(with.Baseline)),
 			maxEntries(c.Run.Variant(with.Variant)), lossWith, lossWithout)
 	}
 	return f

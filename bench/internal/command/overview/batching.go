@@ -3,6 +3,7 @@ package overview
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/experiment"
@@ -67,15 +68,21 @@ func summarizeBatching(r *report.Report) string {
 	for _, row := range result.Rows {
 		losses = phrase.Join(" ", losses, describeBatchingLoss(r, result, &row))
 	}
-	switch {
-	case losses == "":
+	if losses == "" {
 		return ""
-	case result.Kind == answer.KeepBaseline:
-		return "Keep " + r.Run.Variant(result.Baseline).Field(param.Batching.Name).Flag() + ". " + losses
-	case result.Kind == answer.AvoidLosers && !result.Avoids(result.Baseline):
-		return losses
 	}
-	return losses + " " + findings.Conclude(r, result)
+	baseline := r.Run.Variant(result.Baseline)
+	text := losses
+	switch {
+	case result.Kind == answer.KeepBaseline:
+		text = "Keep " + baseline.Field(param.Batching.Name).Flag() + ". " + losses
+	case result.Kind != answer.AvoidLosers || result.Avoids(result.Baseline):
+		text += " " + findings.Conclude(r, result)
+	}
+	if waitsOnlyForCPU(baseline) { // with slow fsyncs, lingering can win, and not batching can be free
+		return "If the CPU is the only limit, " + strings.ToLower(text[:1]) + text[1:]
+	}
+	return text
 }
 
 // describeBatchingLoss says how much throughput a row loses against the baseline, by not batching or by

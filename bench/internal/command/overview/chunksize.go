@@ -114,8 +114,8 @@ func summarizeChunkSizes(c comparison) string {
 	case len(kept) == 1:
 		verdict = "was fastest"
 	}
-	return fmt.Sprintf("With %s, %s %s; avoid %s.", c.baseline.Variant.LeaderField(param.Codec.Name).Flag(),
-		humanize.List(kept), verdict, humanize.List(rejected))
+	conditions := withCPULimit(c.baseline.Variant.LeaderField(param.Codec.Name).Flag(), &c.baseline.Variant)
+	return fmt.Sprintf("With %s, %s %s; avoid %s.", conditions, humanize.List(kept), verdict, humanize.List(rejected))
 }
 
 // describeLoss gives the change in a variant's row as "(-31%)", if that is the significant loss for which it is to be

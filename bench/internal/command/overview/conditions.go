@@ -9,6 +9,7 @@ import (
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/param"
 	"raftlab/internal/humanize"
+	"raftlab/internal/xslices"
 )
 
 // heading adds to a title whether its run was simulated.
@@ -66,6 +67,43 @@ func describeStorage(v *results.Variant) string {
 		return "WAL with " + delay.Sentence()
 	}
 	return "WAL"
+}
+
+// fieldsOf returns a variant's values of the named settings, including those for only some nodes.
+func fieldsOf(v *results.Variant, names ...string) param.Key {
+	var keys []string
+	for _, name := range param.Names(names...) {
+		keys = slices.Concat(keys, []string{name}, v.PerNodeKeys(name))
+	}
+	return param.Select(v.Config, keys...)
+}
+
+// hasGroupCommit reports whether each node of a variant shares an fsync among the appends that are pending.
+func hasGroupCommit(v *results.Variant) bool {
+	for _, loop := range fieldsOf(v, param.RaftLoop.Name) {
+		if loop.Value == param.LoopSerial.Value {
+			return false
+		}
+	}
+	return true
+}
+
+// waitsOnlyForCPU reports whether a variant has no disk, link or schedule to wait for, as by default in the parts
+// that run in real time. A figure that the CPU limits does not hold for other systems, so the summary says so.
+// It need not repeat a condition that the user has chosen instead.
+func waitsOnlyForCPU(v *results.Variant) bool {
+	isClosedLoop := v.Rate() == 0 && !v.Thinks()
+	link := fieldsOf(v, "link-delay", "link-jitter", "link-loss", "link-bandwidth", "nic-bandwidth", "client-delay")
+	isLoopback := !v.IsSimulated() && xslices.All(link, param.Field.IsZero)
+	return isClosedLoop && isLoopback && v.Has(param.StorageMemory)
+}
+
+// withCPULimit adds to a condition, such as "256 clients", that the CPU is the limit, if that holds for v.
+func withCPULimit(condition string, v *results.Variant) string {
+	if waitsOnlyForCPU(v) {
+		return condition + " and the CPU as the limit"
+	}
+	return condition
 }
 
 // formatRoundTrip returns the round trip that a variant adds between its nodes, or "" if it adds none.

@@ -394,7 +394,7 @@ func (o *outputs) checkDiagramAndProfiles(t *testing.T) {
 
 // ownWords holds the advice that parts give in their own words, and what that claims about a variant.
 var ownWords = map[string]func(*results.Variant, answer.Advice) bool{
-	"Keep the appends pipelined": func(v *results.Variant, advice answer.Advice) bool {
+	"keep the appends pipelined": func(v *results.Variant, advice answer.Advice) bool {
 		return !v.Baseline || advice == answer.Use
 	},
 	"Send the chunks on a stream": func(v *results.Variant, advice answer.Advice) bool {
@@ -444,10 +444,10 @@ func (o *outputs) checkOverview(t *testing.T, id string) {
 	case part.summary(o.report) == "":
 		assert.Contains(t, line, strings.TrimSuffix(findings.Conclude(o.report, result), "."))
 	case id == BatchingID:
-		assert.Equal(t, result.Kind == answer.KeepBaseline, strings.HasPrefix(line, "Keep "), line)
+		assert.Equal(t, result.Kind == answer.KeepBaseline, strings.Contains(line, "limit, keep "), line)
 		for _, row := range result.With(answer.Avoid) {
 			if c := row.Comparison; o.report.Run.Variant(row.Variant).Has(param.BatchingNone) && c.ClearLoss() == c {
-				assert.Contains(t, line, "Without batching, throughput falls by "+phrase.Magnitude(c))
+				assert.Contains(t, strings.ToLower(line), "without batching, throughput falls by "+phrase.Magnitude(c))
 			}
 		}
 	case id == ChunkSizeID:

@@ -7,6 +7,7 @@ import (
 	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/report/doc"
+	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/param"
 )
@@ -50,15 +51,16 @@ func presentLimits(c comparison) finding {
 }
 
 // summarizeLimits recommends the stream, and says what a low limit costs each transport. It returns "" unless
-// both are known.
+// both are known. The cost for unary RPCs grows with the round trip.
 func summarizeLimits(c comparison) string {
 	stream, rpcs := c.declared(param.TransportStream), c.declared(param.TransportUnary)
 	lossOfStream, lossOfRPCs := describeDecrease(stream), describeDecrease(rpcs)
 	if lossOfStream == "" || lossOfRPCs == "" {
 		return ""
 	}
-	return fmt.Sprintf("Stream the chunks. From a limit of %s to %s, throughput falls by %s, or by %s with unary RPCs.",
+	text := fmt.Sprintf("Stream the chunks. From a limit of %s to %s, throughput falls by %s, or by %s with unary RPCs",
 		limitOf(c.Run.Variant(stream.Baseline)), limitOf(c.Run.Variant(stream.Variant)), lossOfStream, lossOfRPCs)
+	return phrase.Join(" over a round trip of ", text, formatRoundTrip(&c.baseline.Variant)) + "."
 }
 
 // describeTransport says in a label how a variant sends its chunks.

@@ -37,8 +37,9 @@ func presentMixedSizes(c comparison) finding {
 	if len(paced) == 0 || !c.result.Recommends(paced[0].Variant.ID) || !c.avoids(c.baseline) {
 		return f
 	}
-	// What pacing gains depends on the size of its chunks.
-	choice := "use chunking=paced with " + param.ChunkSize.In(paced[0].Variant.Config).Flag() + "."
+	// What pacing gains depends on the size of its chunks. Without group commit, each of them can cost an fsync.
+	choice := "use chunking=paced with " + param.ChunkSize.In(paced[0].Variant.Config).Flag() +
+		", unless fsyncs are slow and the log has no group commit."
 	f.advice = "If small and large puts share a slow link, " + choice
 	f.reason = "The leader then proposes a large value a few chunks at a time, so small puts can commit in between."
 	if change := c.ComparisonOf(paced[0].Variant.ID).OrBestCase(); change.Matters() && describeDecrease(change) != "" {

@@ -243,7 +243,7 @@ func TestAdviceFollowsTheRun(t *testing.T) {
 			want: "With 64 clients: Use batching=linger linger=1ms", wantNot: "the default",
 		},
 		{part: ChunkSizeID, run: simulateThroughput(t, nil, equal), want: "several loads", wantNot: "ops/s"},
-		{part: AppendSizeID, run: simulateBuiltIn(t, "append-size-short", nil, equal), want: "Use ", wantNot: "Keep the"},
+		{part: AppendSizeID, run: simulateBuiltIn(t, "append-size-short", nil, equal), want: "Use ", wantNot: "keep the"},
 		{
 			part: MessageLimitID, run: runtest.FailVariant(simulateLimits(t, 0.02), "v07", "node 1 has exited"),
 			want: "Use ", wantNot: "default limit",
@@ -269,6 +269,12 @@ func TestAdviceFollowsTheRun(t *testing.T) {
 // simulateAppendSizes returns a run whose throughput is proportional to the puts that share an fsync.
 func simulateAppendSizes(t *testing.T) *results.Run {
 	t.Helper()
+	return simulateAppendSizesWith(t, nil)
+}
+
+// simulateAppendSizesWith is like simulateAppendSizes, with settings that the user gave.
+func simulateAppendSizesWith(t *testing.T, set map[string]string) *results.Run {
+	t.Helper()
 	putsPerFsync := func(config map[string]string) float64 {
 		entries := param.AppendSize.In(config).Mean() / entrySize
 		if param.InflightMessages.In(config) == pipelined {
@@ -276,7 +282,7 @@ func simulateAppendSizes(t *testing.T) *results.Run {
 		}
 		return entries
 	}
-	return simulateBuiltIn(t, "append-size-short", nil, func(c map[string]string) float64 { return 93 * putsPerFsync(c) })
+	return simulateBuiltIn(t, "append-size-short", set, func(c map[string]string) float64 { return 93 * putsPerFsync(c) })
 }
 
 // simulateChunking returns a run in which the strategies fail where the real ones do.
@@ -442,7 +448,7 @@ func TestPage(t *testing.T) {
 		"Where a write's time goes", `href="throughput/report.html"`,
 		"Batching (in real time)", ">adaptive<", "Batching cut", "Throughput with 64 clients",
 		"Append size on a slow disk (simulated)", ">pipelined, 1 entry<", ">one at a time, 128 entries<",
-		"Keep the appends pipelined", "Throughput by append size",
+		"keep the appends pipelined", "Throughput by append size",
 		"stalls on appends above 64KiB",
 		"Message-size limit (simulated)", ">stream, 32KiB<", "Send the chunks on a stream", "Throughput by size limit",
 		"Chunk size (in real time)", ">1MiB (default)<", "grpc-go's buffer pool", "Throughput by chunk size", ">default<",

@@ -44,7 +44,7 @@ func TestSummaryFollowsTheAdvice(t *testing.T) {
 	sizes := simulateBuiltIn(t, "chunk-size-short", nil, func(map[string]string) float64 { return 50 })
 	cliff := disturb(disturb(sizes, "v01", 0.5, 0), "v03", 0.7, 0)
 	batching := simulateBatching(t, map[string]float64{"none": 6e3})
-	const losses = `Without batching, throughput falls by (39|4\d)% with 64 clients\. ` +
+	const losses = `[Ww]ithout batching, throughput falls by (39|4\d)% with 64 clients\. ` +
 		`With linger=1ms, throughput falls by 50% with 2 clients\.`
 	lost, interrupted := simulateMixedSizes(t), simulateMixedSizes(t)
 	lost.Trials[0].Violations = []string{"key k1 was lost"}
@@ -55,22 +55,22 @@ func TestSummaryFollowsTheAdvice(t *testing.T) {
 		run  *results.Run
 		want string
 	}{
-		{ThroughputID, calls(4), `With 256 clients, client-side batching .* has 4\.0x the throughput of unary RPCs\.`},
+		{ThroughputID, calls(4), `256 clients and the CPU as the limit, client-side batching .* has 4\.0x the throughput`},
 		{ThroughputID, calls(1), `client-side batching .* and unary RPCs are equivalent within \d%\.`},
 		{ThroughputID, calls(1.08), `client-side batching .* has 1\.\d+x the throughput of unary RPCs\.`},
 		{ThroughputID, disturb(calls(1), "v07", 1, 1.2), `Inconclusive: this run cannot rank client-side batching`},
-		{BatchingID, batching, `Keep batching=greedy\. ` + losses},
-		{BatchingID, blur(batching, param.BatchingLinger), `Keep batching=greedy\. ` + losses},
-		{BatchingID, blur(batching, param.Batching.With("adaptive")), `Batching\S* ?` + losses},
+		{BatchingID, batching, `only limit, keep batching=greedy\. ` + losses},
+		{BatchingID, blur(batching, param.BatchingLinger), `only limit, keep batching=greedy\. ` + losses},
+		{BatchingID, blur(batching, param.Batching.With("adaptive")), `only limit, ` + losses},
 		{BatchingID, simulateBatching(t, nil), `Without batching, throughput falls by at most \d% with 64 clients\.`},
 		{
 			BatchingID, simulateBatching(t, map[string]float64{"none": 6e3, "linger": 15e3}),
-			`Without batching, throughput falls by \d+% with 64 clients\. Trade-off: .*64 clients.*2 clients`,
+			`without batching, throughput falls by \d+% with 64 clients\. Trade-off: .*64 clients.*2 clients`,
 		},
 		{
 			AppendSizeID, simulateAppendSizes(t),
-			`pipeline the appends\. From 128 entries to 1, throughput falls by at most \d%, or by 99% without pipelining ` +
-				`\(simulated\)\.`,
+			`with group commit, pipeline the appends\. From 128 entries to 1, throughput falls by at most \d%, or by 99% ` +
+				`without pipelining \(simulated\)\.`,
 		},
 		{ChunkingID, simulateChunking(t), `Keep chunking=fragment\. Unsplit appends can stall .* \(simulated\)\.`},
 		{
@@ -80,13 +80,15 @@ func TestSummaryFollowsTheAdvice(t *testing.T) {
 		{
 			MessageLimitID, simulateLimits(t, 0.02),
 			`Stream the chunks\. From a limit of 4MiB to 32KiB, throughput falls by at most \d%, or by 96% with unary ` +
-				`RPCs \(simulated\)\.`,
+				`RPCs over a round trip of 20 ms \(simulated\)\.`,
 		},
-		{ChunkSizeID, cliff, `codec=proto, 32KiB, 256KiB and 1MiB were fastest; avoid 4KiB \(-\d+%\) and 64KiB \(-\d+%\)\.`},
+		{ChunkSizeID, cliff, `With codec=proto and the CPU as the limit, 32KiB`},
+		{ChunkSizeID, cliff, `32KiB, 256KiB and 1MiB were fastest; avoid 4KiB \(-\d+%\) and 64KiB \(-\d+%\)\.`},
 		{ChunkSizeID, disturb(cliff, "v02", 1, 0.8), `32KiB, 256KiB and 1MiB were fastest`},
 		{ChunkSizeID, disturb(sizes, "v02", 2, 0), `32KiB was fastest; avoid 4KiB, 64KiB, 256KiB and 1MiB\.`},
 		{ChunkSizeID, disturb(disturb(sizes, "v03", 0.85, 0), "v02", 0.7, 1.8), `32KiB, 256KiB and 1MiB cannot be ruled out`},
 		{ChunkSizeID, disturb(sizes, "v02", 1, 0.8), `Chunk size\S* ?Inconclusive`},
+		{MixedSizesID, simulateMixedSizes(t), `chunk-size=32KiB, unless fsyncs are slow and the log has no group commit\.`},
 		{MixedSizesID, simulateMixedSizes(t), `It lowers the p99 latency of small puts by 75% \(simulated\)\.`},
 		{MixedSizesID, runtest.FailVariant(simulateMixedSizes(t), "v02", "node 1 has exited"), `No advice: .* failed`},
 		{MixedSizesID, lost, `No advice: the run found a consistency violation`},
@@ -107,6 +109,27 @@ func TestSummaryFollowsTheAdvice(t *testing.T) {
 				assert.Regexp(t, want, strings.Join(strings.Fields(text), " "))
 			}
 		}
+	}
+}
+
+// The summary claims no condition that the user's settings have removed.
+func TestSummaryHasOnlyTheConditionsOfItsRun(t *testing.T) {
+	for _, set := range []map[string]string{{"storage": "wal"}, {"link-delay": "1ms"}, {"link-bandwidth": "1Gbit/s"}} {
+		o := saveOverviewWith(t, t.TempDir(), set, ChunkSizeID)
+		assert.Contains(t, summarizeChunkSizes(comparisonsOf(o.Runs[ChunkSizeID])[0]), "With codec=proto, ", set)
+	}
+	for _, tt := range []struct {
+		key, loop string
+		want      bool
+	}{
+		{key: "raft-loop", loop: "blocking", want: true},
+		{key: "raft-loop", loop: "serial"},
+		{key: "raft-loop@2+3", loop: "serial"},
+	} {
+		r := all.NewReport(AppendSizeID, simulateAppendSizesWith(t, map[string]string{tt.key: tt.loop}))
+		text := unwrapped((&Overview{Runs: map[string]*report.Report{AppendSizeID: r}}).Digest().Text())
+		assert.Equal(t, tt.want, strings.Contains(text, "group commit"), tt)
+		assert.Equal(t, tt.want, strings.Contains(text, "share an fsync"), tt)
 	}
 }
 

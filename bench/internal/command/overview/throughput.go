@@ -183,7 +183,8 @@ func summarizeCalls(r *report.Report) string {
 			if !v.Has(param.CallsBatched) {
 				continue
 			}
-			subject := "With " + param.Clients.In(v.Config).Label() + ", client-side batching (calls=batched)"
+			subject := "With " + withCPULimit(param.Clients.In(v.Config).Label(), v) +
+				", client-side batching (calls=batched)"
 			switch {
 			case pair.Significant() && !pair.Ratio.Equivalent() && results.IsThroughput(pair.Metric):
 				return fmt.Sprintf("%s has %s the throughput of unary RPCs.", subject, humanize.Factor(pair.Ratio.Center))
