@@ -14,8 +14,8 @@ import (
 // that are already due, and that delay is part of their response time.
 //
 // Random arrivals form a Poisson process, which models many independent users: the gaps between
-// them are exponentially distributed. Large operations follow the same process: they are either
-// drawn independently or evenly spaced.
+// them are exponentially distributed. Large operations then follow a largeSequence. With even
+// arrivals, they are evenly spaced too.
 type pacer struct {
 	meanGap    float64 // mean time between two operations, in nanoseconds
 	largeRatio float64
@@ -25,16 +25,16 @@ type pacer struct {
 	nextDue      float64    // due time of the next operation, in nanoseconds
 	claimed      float64    // number of operations that have been claimed
 	claimedLarge int        // number of those that are large
-	// sizeRandom is separate from random, so that the due times do not depend on the sizes.
-	sizeRandom *rand.Rand
+	// large does not use random, so that the due times do not depend on the sizes. It is nil if random is.
+	large *largeSequence
 }
 
 // newPacer returns the schedule of a load. Equal seeds produce equal schedules.
 func newPacer(c *Config) *pacer {
 	p := &pacer{meanGap: 1e9 / c.Rate, largeRatio: c.Large.ratio()}
 	if c.Arrivals == Random {
-		p.random = rand.New(rand.NewPCG(c.Seed, 0))     //nolint:gosec // the schedule must be reproducible
-		p.sizeRandom = rand.New(rand.NewPCG(c.Seed, 1)) //nolint:gosec // the same
+		p.random = rand.New(rand.NewPCG(c.Seed, 0)) //nolint:gosec // the schedule must be reproducible
+		p.large = newLargeSequence(c)
 		p.nextDue = p.nextGap()
 	}
 	return p
@@ -50,11 +50,8 @@ func (p *pacer) nextGap() float64 {
 
 // nextIsLarge draws the size of an operation.
 func (p *pacer) nextIsLarge() bool {
-	switch {
-	case p.largeRatio == 0:
-		return false
-	case p.sizeRandom != nil:
-		return p.sizeRandom.Float64() < p.largeRatio
+	if p.large != nil {
+		return p.large.next()
 	}
 	return math.Ceil((p.claimed+1)*p.largeRatio) > math.Ceil(p.claimed*p.largeRatio)
 }

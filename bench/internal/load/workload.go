@@ -6,8 +6,9 @@ import "math/rand/v2"
 const maxOwnBufferSize = 32 << 10
 
 // workload generates the operations of one client. They depend only on the seed and the client's
-// number or, in an open loop, their place in the schedule. Only inserts and the keys that follow them
-// depend on the progress of all clients. A workload is not safe for concurrent use.
+// number or, in an open loop, their place in the schedule. Only inserts, the keys that follow them, and
+// which client of a closed loop gets a large operation depend on the progress of all clients.
+// A workload is not safe for concurrent use.
 type workload struct {
 	*sharedState
 
@@ -42,12 +43,13 @@ type workload struct {
 
 // sharedState is what the workloads of all clients have in common. It is safe for concurrent use.
 type sharedState struct {
+	large        *largeSequence // for a closed loop
 	largeBuffers bufferPool
 	inserts      *insertSequence // nil if the load has no inserts
 }
 
 func newSharedState(c *Config) *sharedState {
-	shared := &sharedState{}
+	shared := &sharedState{large: newLargeSequence(c)}
 	if c.InsertRatio > 0 {
 		shared.inserts = newInsertSequence(c.Keys)
 	}
@@ -119,9 +121,7 @@ func (w *workload) nextFor(a arrival) *Op {
 
 // next returns the client's next operation. It overwrites the previous one. Except for inserts, it
 // allocates only if the clients have never had as many large puts at once.
-func (w *workload) next() *Op {
-	return w.nextOfSize(w.largeKeys > 0 && w.keyRand.Float64() < w.cfg.Large.Ratio)
-}
+func (w *workload) next() *Op { return w.nextOfSize(w.large.next()) }
 
 // nextOfSize is like next, but the caller decides whether the operation is large.
 func (w *workload) nextOfSize(large bool) *Op {
