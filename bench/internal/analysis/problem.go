@@ -21,7 +21,7 @@ func (s *Samples) FindProblem(metric string, baseline *Samples) *answer.Problem 
 	case s.Trials == 0:
 		return s.ErrorProblem(answer.ProblemUnmeasured)
 	case s.LacksByOverload(metric):
-		return &answer.Problem{Kind: answer.ProblemOverloaded}
+		return &answer.Problem{Kind: answer.ProblemOverloaded, OutOfClients: s.OutOfClients}
 	case s.PercentileFailed(metric):
 		return &answer.Problem{Kind: answer.ProblemPercentileFailed}
 	case metric == results.MetricDowntime: // operations are expected to fail during the downtime

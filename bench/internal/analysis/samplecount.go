@@ -1,8 +1,11 @@
 package analysis
 
 import (
+	"slices"
+
 	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/param"
 	"raftlab/bench/internal/results/warning"
 	"raftlab/internal/humanize"
 )
@@ -14,7 +17,7 @@ func (a *Analyzer) checkSampleCounts(variants []answer.VariantSummary) []warning
 	lowestShare := 1.0
 	for i := range variants {
 		v := &variants[i]
-		if v.Variant.Role != results.RoleMeasured || !v.Worked() || v.Overloaded { // more samples would not help
+		if v.Variant.Role != results.RoleMeasured || !v.Worked() || v.MissesRate() { // more samples would not help
 			continue
 		}
 		metric := a.PrimaryMetric(a.Run.Design.GroupOf(v.Variant.ID))
@@ -30,4 +33,24 @@ func (a *Analyzer) checkSampleCounts(variants []answer.VariantSummary) []warning
 		worst = []warning.Warning{w.About(v.Variant.ID)}
 	}
 	return worst
+}
+
+// checkInconclusiveRates returns one warning about the open loops that have neither sustained nor missed their
+// rates. With events, a cluster is not expected to keep up at all times.
+func checkInconclusiveRates(variants []answer.VariantSummary) []warning.Warning {
+	var ids, rates []string
+	for i := range variants {
+		v := &variants[i]
+		if v.Variant.Role != results.RoleMeasured || !v.Worked() || !v.Inconclusive || v.Variant.HasEvents() {
+			continue
+		}
+		ids = append(ids, v.Variant.ID)
+		if rate := v.Variant.Field(param.Rate.Name).Flag(); !slices.Contains(rates, rate) {
+			rates = append(rates, rate)
+		}
+	}
+	if len(ids) == 0 {
+		return nil
+	}
+	return []warning.Warning{warning.RateInconclusive.New("rates", humanize.List(rates)).About(ids...)}
 }

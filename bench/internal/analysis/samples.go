@@ -89,7 +89,7 @@ func newSamples(run *results.Run, v *results.Variant, failed map[string]string) 
 	for _, t := range run.AttemptsOf(v.ID, results.TrialMeasured) {
 		s.addAttempt(t, metrics)
 	}
-	s.Overloaded = s.recurs(s.OverloadedTrials)
+	s.judgeRate()
 	s.mergeHistograms()
 	s.Utilization, s.UtilizationIsOfCatchUp = medianUtilization(s.trials)
 	s.LimitsHit = limitsHit(s.trials)
@@ -192,9 +192,26 @@ func (s *Samples) NeverWorked() bool { return s.Trials == 0 && s.UnusableTrials 
 // machine.
 func (s *Samples) recurs(trials int) bool { return trials > 0 && 2*trials >= s.Trials }
 
-// LacksByOverload reports whether the variant has no value to compare for a metric, because it is overloaded.
+// judgeRate sets what the valid trials say about the rate of an open loop.
+func (s *Samples) judgeRate() {
+	var sustained, outOfClients int
+	for _, t := range s.trials {
+		if !t.Overloaded && !t.Inconclusive {
+			sustained++
+		}
+		if t.OutOfClients {
+			outOfClients++
+		}
+	}
+	s.Overloaded = s.recurs(s.OverloadedTrials)
+	s.OutOfClients = s.recurs(outOfClients)
+	s.Inconclusive = s.Trials > 0 && !s.MissesRate() && !s.recurs(sustained)
+}
+
+// LacksByOverload reports whether the variant has no value to compare for a metric, because it does not keep
+// up with its rate.
 func (s *Samples) LacksByOverload(metric string) bool {
-	return s.Overloaded && !results.HoldsUnderOverload(metric)
+	return s.MissesRate() && !results.HoldsUnderOverload(metric)
 }
 
 // PercentileFailed reports whether so many operations failed that the metric falls on one of them.

@@ -42,7 +42,7 @@ func (a *Analyzer) Speedups(id string) (primary, secondary Speedup) {
 		}
 		return Speedup{Metric: metric, Factor: usual / value}
 	}
-	if baseline.Overloaded && !v.Overloaded {
+	if baseline.MissesRate() && !v.MissesRate() {
 		return speedup(metric), Speedup{Factor: math.Inf(1)}
 	}
 	secondary = same

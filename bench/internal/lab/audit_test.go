@@ -98,7 +98,7 @@ func TestAuditTrial(t *testing.T) {
 		"backlog": {
 			seen:    results.Trial{NodeResult: results.NodeResult{Counters: map[string]uint64{}}},
 			backlog: 1190,
-			want:    "the load ended with a backlog",
+			want:    "the load ended with unsent operations",
 		},
 		"missing keys": {
 			seen:    results.Trial{NodeResult: results.NodeResult{Counters: map[string]uint64{}}},

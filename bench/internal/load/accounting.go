@@ -85,7 +85,7 @@ func (c *client) countInWindow(o *operation) {
 		})
 	}
 	if c.e.pacer != nil {
-		c.e.delays.add(o.op.class(), o.due-c.e.windowStart(), o.end-o.due)
+		c.e.delays.add(o.op.class(), c.e.plan.ValueSizeOf(c.work.keyIndex), o.due-c.e.windowStart(), o.end-o.due)
 	}
 	if c.lastEnd == 0 {
 		c.firstStart = o.start

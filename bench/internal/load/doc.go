@@ -13,7 +13,7 @@
 //
 // Each client opens a [Sender] and keeps one operation in flight. Its sequence of operations
 // depends only on the seed and on the client's number, so every target receives the same
-// operations. Values are random and never repeat.
+// operations; but see "Value sizes". Values are random and never repeat.
 //
 // Besides puts and gets, a load may have scans, inserts and read-modify-writes. An insert is a put
 // of the next unused key. No other operation uses that key before it and all earlier inserts have
@@ -37,8 +37,11 @@
 // With a ratio of 1%, every hundredth key is large, starting with the first. An operation draws its
 // size first and then a key of that size, so the ratio holds for any number of keys from two on.
 //
-// In an open loop, the schedule determines the size, so that every target receives its large
-// operations at the same times.
+// A window has few large operations, so independent draws would make it offer far more or far fewer bytes
+// than its rate says. The operations of all clients are therefore divided into blocks, each of which has
+// exactly its share at random places. The blocks grow as the load goes on, which keeps the bursts of a long
+// run. In an open loop, every target receives its large operations at the same times. In a closed loop,
+// they have the same places in the order in which the clients send.
 //
 // # Latency
 //
@@ -55,8 +58,13 @@
 // An open loop is overloaded if, for some [Class], each operation tends to wait longer than the one before,
 // until the end of the window. After a stall the waits shrink instead, and a slower link adds the same to all.
 // The queue may be in front of the clients or in the target. It must have existed for a quarter of the window,
-// and its delay must have grown by 2% of the window, clamped to between 100 ms and 1 s, beyond what a burst of
-// random arrivals explains.
+// and its delay must have grown by 2% of the window, clamped to between 100 ms and 1 s. A burst of arrivals
+// can do that too, so the target must also have taken that much longer for these operations than their rate
+// allows.
+//
+// Otherwise the rate is sustained if the target has achieved it, within 5%: the delay has grown by no more than
+// that share of the window, and in some part of the window, the target has served every class at its full rate.
+// If not, or if operations were left unsent or unanswered, the window is inconclusive.
 //
 // # Think time
 //

@@ -66,6 +66,9 @@ type Measurement struct {
 	// Overloaded reports that an open loop offered more than the target could serve; see "Overload" in the
 	// package comment.
 	Overloaded bool
+	// Inconclusive reports that an open loop was not overloaded, but has not shown that the target sustains its
+	// rate either.
+	Inconclusive bool
 	// FailedByClass breaks the sum of Errors and Unfinished down by Class.
 	FailedByClass [numClasses]uint64
 	// WarmupOperations is the number of acknowledged operations that preceded the window.

@@ -32,42 +32,63 @@ const (
 type delaySeries struct {
 	mu      sync.Mutex
 	shift   int // a bucket is 1<<shift nanoseconds wide
-	buckets [64][numClasses]delayBucket
+	buckets [64]stretch
 }
 
-// delayBucket holds sums over the operations of one class. Times are in seconds since the window began.
-type delayBucket struct{ count, due, response float64 }
+// delayBucket describes some operations of one class. Times are in seconds since the window began.
+type delayBucket struct {
+	count, bytes, due, response    float64 // sums
+	firstDue, lastEnd, minResponse float64 // only valid if count is not 0
+}
 
 func (b *delayBucket) add(other delayBucket) {
+	switch {
+	case other.count == 0:
+		return
+	case b.count == 0:
+		*b = other
+		return
+	}
 	b.count += other.count
+	b.bytes += other.bytes
 	b.due += other.due
 	b.response += other.response
+	b.firstDue = min(b.firstDue, other.firstDue)
+	b.lastEnd = max(b.lastEnd, other.lastEnd)
+	b.minResponse = min(b.minResponse, other.minResponse)
 }
 
-// add records an operation that was due at an offset into the window.
-func (s *delaySeries) add(class Class, due, response time.Duration) {
+// add records an operation that was due at an offset into the window. size is that of its key's value.
+func (s *delaySeries) add(class Class, size int, due, response time.Duration) {
+	operation := delayBucket{
+		count:       1,
+		bytes:       float64(size),
+		due:         due.Seconds(),
+		response:    response.Seconds(),
+		firstDue:    due.Seconds(),
+		lastEnd:     (due + response).Seconds(),
+		minResponse: response.Seconds(),
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for int(due>>s.shift) >= len(s.buckets) {
 		s.widen()
 	}
-	s.buckets[due>>s.shift][class].add(delayBucket{count: 1, due: due.Seconds(), response: response.Seconds()})
+	s.buckets[due>>s.shift][class].add(operation)
 }
 
 func (s *delaySeries) widen() {
 	narrow := s.buckets
 	clear(s.buckets[:])
 	for i := range narrow {
-		for class, b := range narrow[i] {
-			s.buckets[i/2][class].add(b)
-		}
+		s.buckets[i/2].extend(&narrow[i])
 	}
 	s.shift++
 }
 
 // showsOverload reports whether any class had a queue that kept growing until the end of a window with the given
 // length. It must not be called concurrently with add.
-func (s *delaySeries) showsOverload(c *Config, window time.Duration) bool {
+func (s *delaySeries) showsOverload(load *nominalLoad, window time.Duration) bool {
 	neededGrowth := min(max(growthShare*window.Seconds(), minGrowth.Seconds()), maxGrowth.Seconds())
 	return slices.ContainsFunc(AllClasses, func(class Class) bool {
 		queue := finalQueue(s.points(class))
@@ -77,8 +98,8 @@ func (s *delaySeries) showsOverload(c *Config, window time.Duration) bool {
 		first, last := queue[0], queue[len(queue)-1]
 		span := last.due - first.due
 		growth := span * trend(queue)
-		burst := span * (s.offeredLoad(c, first.bucket, last.bucket) - 1)
-		return span+growth >= minQueueShare*window.Seconds() && growth-max(0, burst) >= neededGrowth
+		isGrowing := span+growth >= minQueueShare*window.Seconds() && growth >= neededGrowth
+		return isGrowing && s.deficit(load, class, first.bucket, last.bucket) >= neededGrowth
 	})
 }
 
@@ -86,19 +107,24 @@ func (s *delaySeries) showsOverload(c *Config, window time.Duration) bool {
 type delayPoint struct {
 	bucket        int
 	due, response float64
+	followsIdle   bool // all earlier operations of the class had ended before the bucket's first was due
 }
 
 func (s *delaySeries) points(class Class) []delayPoint {
 	var points []delayPoint
+	lastEnd := 0.0
 	for i := range s.buckets {
 		if b := s.buckets[i][class]; b.count > 0 {
-			points = append(points, delayPoint{bucket: i, due: b.due / b.count, response: b.response / b.count})
+			points = append(points, delayPoint{
+				bucket: i, due: b.due / b.count, response: b.response / b.count, followsIdle: b.firstDue > lastEnd,
+			})
+			lastEnd = max(lastEnd, b.lastEnd)
 		}
 	}
 	return points
 }
 
-// finalQueue returns the points after the last one at which operations did not have to queue.
+// finalQueue returns the points since the last time at which operations did not have to queue.
 func finalQueue(points []delayPoint) []delayPoint {
 	start := 0
 	lowest := math.Inf(1)
@@ -106,6 +132,8 @@ func finalQueue(points []delayPoint) []delayPoint {
 		lowest = min(lowest, p.response)
 		if p.response <= lowest+minQueueDelay.Seconds() {
 			start = i + 1
+		} else if p.followsIdle {
+			start = i
 		}
 	}
 	return points[start:]
@@ -127,33 +155,59 @@ func trend(points []delayPoint) float64 {
 	return slopes[(len(slopes)-1)/2]
 }
 
-// offeredLoad returns the load that was offered in a range of buckets, as a multiple of the load's rate. It takes
-// the highest among the classes that matter, because it does not know which of them occupies the target.
-func (s *delaySeries) offeredLoad(c *Config, first, last int) float64 {
-	var counts [numClasses]float64
-	for _, bucket := range s.buckets[first : last+1] {
-		for class, b := range bucket {
-			counts[class] += b.count
+// deficit returns how many more seconds the target has needed for the operations of the buckets after first, up to
+// last, than their rate allows. Unlike the growth of the queue, that does not depend on how many have happened to
+// arrive. It uses the class that the rate allows the most time, among those that matter, because it does not know
+// which of them occupies the target.
+func (s *delaySeries) deficit(load *nominalLoad, queued Class, first, last int) float64 {
+	var served stretch
+	for i := first + 1; i <= last; i++ {
+		served.extend(&s.buckets[i])
+	}
+	allowed := 0.0
+	for class, b := range served {
+		if load.matters(Class(class)) {
+			_, most := load.operationsIn(Class(class), b)
+			allowed = max(allowed, most/load.rates[class])
 		}
 	}
-	expected := c.Rate * (time.Duration(last+1-first) << s.shift).Seconds()
-	weights := c.classWeights()
-	highest := 0.0
-	for class, share := range c.classShares() {
-		if weights[class] >= minClassWeight {
-			highest = max(highest, counts[class]/(share*expected))
-		}
-	}
-	return highest
+	return served[queued].lastEnd - s.buckets[first][queued].lastEnd - allowed
 }
 
-// classWeights returns the share that each class has of the operations, or of their bytes if that is larger.
-func (c *Config) classWeights() [numClasses]float64 {
-	weights := c.classShares()
-	large := c.Large.ratio()
-	if meanSize := large*float64(c.Large.Size) + (1-large)*c.SmallSizes().Mean(); large > 0 {
-		weights[LargePut] *= max(1, float64(c.Large.Size)/meanSize)
-		weights[LargeGet] *= max(1, float64(c.Large.Size)/meanSize)
+// A nominalLoad is what an open loop offers in the long run, for each class.
+type nominalLoad struct {
+	rates [numClasses]float64 // in operations per second
+	sizes [numClasses]float64 // the mean size of a value in bytes
+}
+
+func newNominalLoad(c *Config) *nominalLoad {
+	load := &nominalLoad{}
+	small := c.meanSmallSize()
+	for class, share := range c.classShares() {
+		load.rates[class] = share * c.Rate
+		load.sizes[class] = small
 	}
-	return weights
+	load.sizes[LargePut] = float64(c.Large.Size)
+	load.sizes[LargeGet] = float64(c.Large.Size)
+	return load
+}
+
+// matters reports whether a class has at least minClassWeight of the operations or of their bytes.
+func (l *nominalLoad) matters(class Class) bool {
+	var operations, bytes float64
+	for c, rate := range l.rates {
+		operations += rate
+		bytes += rate * l.sizes[c]
+	}
+	return l.rates[class] >= minClassWeight*operations || l.rates[class]*l.sizes[class] > minClassWeight*bytes
+}
+
+// operationsIn returns to how many average operations of a class a bucket amounts. If their sizes vary, that
+// depends on whether their number or their bytes occupy the target.
+func (l *nominalLoad) operationsIn(class Class, b delayBucket) (fewest, most float64) {
+	if l.sizes[class] == 0 {
+		return b.count, b.count
+	}
+	byBytes := b.bytes / l.sizes[class]
+	return min(b.count, byBytes), max(b.count, byBytes)
 }

@@ -15,9 +15,16 @@ func seriesOf(c *Config, window time.Duration, respond func(due time.Duration, l
 	s := &delaySeries{}
 	p := newPacer(c)
 	for due, a := p.claim(); due < window; due, a = p.claim() {
-		s.add(classOf(Put, a.large), due, respond(due, a.large))
+		s.add(classOf(Put, a.large), sizeOf(c, a.large), due, respond(due, a.large))
 	}
 	return s
+}
+
+func sizeOf(c *Config, large bool) int {
+	if large {
+		return c.Large.Size
+	}
+	return c.ValueSize
 }
 
 // queue is a server that takes one operation at a time.
@@ -51,7 +58,7 @@ func TestOverloadFollowsTheUtilization(t *testing.T) {
 			c := &Config{Rate: tt.rate, Arrivals: Random, Seed: seed}
 			var q queue
 			s := seriesOf(c, tt.window, func(due time.Duration, _ bool) time.Duration { return q.serve(due, service) })
-			if s.showsOverload(c, tt.window) != tt.want {
+			if s.showsOverload(newNominalLoad(c), tt.window) != tt.want {
 				wrong++
 			}
 		}
@@ -70,7 +77,7 @@ func TestBurstsOfLargeValuesAreNoOverload(t *testing.T) {
 			}
 			return link.serve(due, 20*time.Microsecond)
 		})
-		assert.False(t, s.showsOverload(c, window), "seed %d", seed)
+		assert.False(t, s.showsOverload(newNominalLoad(c), window), "seed %d", seed)
 	}
 }
 
@@ -87,7 +94,7 @@ func TestScatterIsNoOverload(t *testing.T) {
 		s := seriesOf(c, window, func(time.Duration, bool) time.Duration {
 			return time.Duration(random.ExpFloat64() * float64(time.Second))
 		})
-		if s.showsOverload(c, window) {
+		if s.showsOverload(newNominalLoad(c), window) {
 			wrong++
 		}
 	}
@@ -104,7 +111,7 @@ func TestOneOverloadedClassSuffices(t *testing.T) {
 		}
 		return time.Millisecond
 	})
-	assert.True(t, s.showsOverload(c, window))
+	assert.True(t, s.showsOverload(newNominalLoad(c), window))
 }
 
 // The server is at half of its capacity, until something happens at some time in the window.
@@ -146,7 +153,7 @@ func TestEventsAndOverload(t *testing.T) {
 			c := &Config{Rate: 1000, Arrivals: Random, Seed: uint64(at)}
 			var q queue
 			s := seriesOf(c, window, func(due time.Duration, _ bool) time.Duration { return tt.model(&q, due, at) })
-			assert.Equal(t, tt.want, s.showsOverload(c, window), fmt.Sprint(name, " at ", at))
+			assert.Equal(t, tt.want, s.showsOverload(newNominalLoad(c), window), fmt.Sprint(name, " at ", at))
 		}
 	}
 }

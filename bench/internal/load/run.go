@@ -71,7 +71,6 @@ func Run(ctx context.Context, plan Plan, target Target, hooks Hooks) (*Measureme
 		return nil, err
 	}
 	s.measurement.End = s.measurement.Start.Add(w.length())
-	s.measurement.Overloaded = e.pacer != nil && e.delays.showsOverload(&e.plan.Config, w.length())
 
 	// What remains is the last interval of a closed loop, or the drain of an open loop.
 	last := Interval{Offset: recordedUntil - w.start, Length: w.end - recordedUntil}
@@ -83,6 +82,9 @@ func Run(ctx context.Context, plan Plan, target Target, hooks Hooks) (*Measureme
 		onInterval(last)
 	}
 	r := s.Measurement()
+	if e.pacer != nil {
+		e.delays.judgeRate(r)
+	}
 	if !r.Interrupted && (e.pacer == nil || r.Operations > 0) {
 		e.edges.prorate(r, &w)
 	}

@@ -21,12 +21,18 @@ type LoadResult struct {
 	// Unfinished is the number of operations that were still in flight at the end of the drain.
 	// They are acceptable only in a trial that injects faults.
 	Unfinished uint64 `json:"unfinished,omitempty"`
-	// Backlog is the number of operations that an overloaded trial or one with faults had no time left
-	// for, although the cluster was serving. They count neither as failed nor in the latencies.
+	// Backlog is the number of operations that an open loop had no time left to send, although the cluster
+	// was serving. They count neither as failed nor in the latencies, which are therefore lower bounds.
 	Backlog uint64 `json:"backlog,omitempty"`
 	// Overloaded reports that an open loop offered more than the cluster could serve; see "Overload" in
 	// package load. Its latencies are lower bounds, because they would have kept growing.
 	Overloaded bool `json:"overloaded,omitempty"`
+	// Inconclusive reports that an open loop was not overloaded, but has not shown that its rate is
+	// sustained either.
+	Inconclusive bool `json:"inconclusive,omitempty"`
+	// OutOfClients reports that an open loop fell behind its schedule while all the clients that the user
+	// had allowed were busy, and no resource was. That says nothing about the cluster, even with Overloaded.
+	OutOfClients bool `json:"out_of_clients,omitempty"`
 	// AckedKeys is the number of keys with an acknowledged operation, including the warm-up and the
 	// drain.
 	AckedKeys int `json:"acked_keys"`
@@ -57,6 +63,9 @@ type LoadResult struct {
 	Series []Point `json:"series,omitempty"`
 }
 
+// FellBehind reports whether an open loop was overloaded or has left operations unsent.
+func (r *LoadResult) FellBehind() bool { return r.Overloaded || r.Backlog > 0 }
+
 // NewLoadResult summarizes what a load has measured.
 func NewLoadResult(measured *load.Measurement) LoadResult {
 	r := LoadResult{
@@ -69,6 +78,7 @@ func NewLoadResult(measured *load.Measurement) LoadResult {
 		Unfinished:       measured.Unfinished,
 		Backlog:          measured.Backlog,
 		Overloaded:       measured.Overloaded,
+		Inconclusive:     measured.Inconclusive,
 		OpsPerS:          measured.OpsPerSecond(),
 		BytesPerS:        measured.BytesPerSecond(),
 		EdgeOperations:   edgeOperations(measured),

@@ -14,6 +14,8 @@ type Problem struct {
 	Error string `json:"error,omitempty"`
 	// Limit says how the variant broke down at the message-size limit.
 	Limit *results.Limit `json:"limit,omitempty"`
+	// OutOfClients reports that an overload is due to the clients; see [VariantSummary.OutOfClients].
+	OutOfClients bool `json:"out_of_clients,omitempty"`
 	// Operation is the operation type that ErrorRate refers to, or [results.AllOperations].
 	Operation string `json:"operation,omitempty"`
 	// ErrorRate is the fraction of the operations that failed.

@@ -69,6 +69,11 @@ type VariantSummary struct {
 	Failed bool `json:"failed"`
 	// Overloaded reports whether at least half of the valid trials were; see [results.Trial.Overloaded].
 	Overloaded bool `json:"overloaded,omitempty"`
+	// OutOfClients is the same for [results.Trial.OutOfClients]. If it is set, Overloaded is not about the cluster.
+	OutOfClients bool `json:"out_of_clients,omitempty"`
+	// Inconclusive reports that neither of these is set, but that fewer than half of the valid trials have
+	// sustained their rate.
+	Inconclusive bool `json:"inconclusive,omitempty"`
 	// Limit is set if the variant failed because the load exceeds its message-size limit.
 	Limit *results.Limit `json:"limit,omitempty"`
 	// Error is the reason for the failure, or else the first problem that any trial recorded.
@@ -126,14 +131,22 @@ const StatusOK = "ok"
 // StatusOverloaded is the one word that all outputs have for [VariantSummary.Overloaded].
 const StatusOverloaded = "overloaded"
 
-// Status returns [StatusOK], [StatusOverloaded], "failed", or "unmeasured" for a variant that has no valid
-// trial although it has not failed.
+// StatusOutOfClients replaces StatusOverloaded with [VariantSummary.OutOfClients].
+const StatusOutOfClients = "out of clients"
+
+// MissesRate reports whether the variant does not keep up with its rate, because of the cluster or the clients.
+func (v *VariantSummary) MissesRate() bool { return v.Overloaded || v.OutOfClients }
+
+// Status returns [StatusOK], [StatusOverloaded], [StatusOutOfClients], "failed", or "unmeasured" for a variant
+// that has no valid trial although it has not failed.
 func (v *VariantSummary) Status() string {
 	switch {
 	case v.Failed:
 		return "failed"
 	case v.Trials == 0:
 		return "unmeasured"
+	case v.OutOfClients:
+		return StatusOutOfClients
 	case v.Overloaded:
 		return StatusOverloaded
 	}

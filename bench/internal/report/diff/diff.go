@@ -103,6 +103,8 @@ func (v variant) problem() string {
 		return phrase.Join(": ", "failed", reason)
 	case v.Trials == 0:
 		return phrase.Join(": ", "no valid trial", reason)
+	case v.OutOfClients:
+		return "a load that is " + answer.StatusOutOfClients
 	case v.Overloaded:
 		return "an " + answer.StatusOverloaded + " cluster"
 	case reason != "":

@@ -66,7 +66,7 @@ func concludeNoData(r *report.Report, result *answer.Result) string {
 	switch {
 	case result.Measured == 0:
 		return "Nothing was measured: there are no valid trials."
-	case slices.ContainsFunc(result.Variants(), func(id string) bool { return r.Variant(id).Overloaded }):
+	case slices.ContainsFunc(result.Variants(), func(id string) bool { return r.Variant(id).MissesRate() }):
 		return "No variant handles this load."
 	case results.IsLatency(result.Metric):
 		return fmt.Sprintf("No variant has a value for %s: too many operations failed.", quantity)

@@ -105,8 +105,8 @@ func choiceNoun(r *report.Report) string {
 // Changes of other kinds are named only if no setting will do.
 func concludeFailingLoad(r *report.Report, result *answer.Result) string {
 	problem := "The load fails"
-	if r.Summary.Variants[0].Status() == answer.StatusOverloaded {
-		problem = "The cluster is " + answer.StatusOverloaded
+	if baseline := &r.Summary.Variants[0]; baseline.Worked() && baseline.MissesRate() {
+		problem = phrase.RateLimit(baseline)
 	}
 	for _, kind := range changeKinds {
 		var names, labels []string

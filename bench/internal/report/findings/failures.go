@@ -39,7 +39,7 @@ func failures(r *report.Report, withOverloads bool) []string {
 			case v.Limit != nil: // a result, which the conclusion and the table state
 			case v.Failed:
 				lines = append(lines, phrase.Join(": ", name+" failed", v.Error))
-			case v.Overloaded:
+			case v.MissesRate():
 				if withOverloads {
 					lines = append(lines, name+" "+phrase.Overload(v))
 				}

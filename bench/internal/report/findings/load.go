@@ -113,8 +113,8 @@ func (m measurement) failure(v *answer.VariantSummary) string {
 	switch {
 	case v.Limit.IsAboutFollower():
 		subject = "The cluster " + phrase.Limit(v.Limit, 1)
-	case v.Overloaded && !v.Failed:
-		return "The cluster " + phrase.Overload(v) + "."
+	case v.MissesRate() && !v.Failed:
+		return phrase.RateLimit(v) + ": " + phrase.AchievedRate(v) + "."
 	}
 	return subject + ": " + strings.TrimSuffix(m.Error, ".") + "."
 }

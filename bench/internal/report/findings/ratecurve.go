@@ -32,8 +32,8 @@ func OfRateCurve(r *report.Report) report.Findings {
 	return f
 }
 
-// highestSustained returns the point of a curve with the highest rate up to which the cluster has kept up without
-// notable failures, or nil if there is none. next is the point above it, or nil.
+// highestSustained returns the point of a curve with the highest rate that the cluster has sustained, below the
+// first that it has missed or that had notable failures. next is the point above it. Either may be nil.
 func highestSustained(r *report.Report, curve *answer.Result) (sustained, next *answer.VariantSummary) {
 	var points []*answer.VariantSummary
 	for _, id := range curve.Variants() {
@@ -47,12 +47,16 @@ func highestSustained(r *report.Report, curve *answer.Result) (sustained, next *
 	})
 	for _, v := range points {
 		isOwn := func(f answer.Failures) bool { return f.Variant == v.Variant.ID }
-		if v.Failed || v.Overloaded || slices.ContainsFunc(r.Summary.Failures, isOwn) {
-			return sustained, v
+		next = cmp.Or(next, v)
+		if v.Failed || v.MissesRate() || slices.ContainsFunc(r.Summary.Failures, isOwn) {
+			break
 		}
-		sustained = v
+		if !v.Inconclusive {
+			sustained = v
+			next = nil
+		}
 	}
-	return sustained, nil
+	return sustained, next
 }
 
 // describeRates states the highest rate of a curve that was sustained, with its p99.
@@ -61,8 +65,10 @@ func describeRates(r *report.Report, curve *answer.Result) string {
 	switch {
 	case sustained == nil && next == nil:
 		return "No rate has a valid trial."
-	case sustained == nil && next.Status() == answer.StatusOverloaded:
-		return fmt.Sprintf("The cluster is %s even at %s.", answer.StatusOverloaded, formatRate(next))
+	case sustained == nil && next.Worked() && next.MissesRate():
+		return fmt.Sprintf("%s even at %s.", phrase.RateLimit(next), formatRate(next))
+	case sustained == nil && next.Inconclusive:
+		return "No rate is known to be sustained."
 	case sustained == nil:
 		return fmt.Sprintf("The lowest rate, %s, was not sustained.", formatRate(next))
 	}
@@ -72,6 +78,13 @@ func describeRates(r *report.Report, curve *answer.Result) string {
 	}
 	if p99 := tables.MetricCell(sustained, results.MetricP99).Text; p99 != "" {
 		text += ", with a p99 of " + p99
+	}
+	switch {
+	case next == nil || !next.Worked():
+	case next.OutOfClients:
+		return fmt.Sprintf("%s at %s. %s.", phrase.RateLimit(next), formatRate(next), text)
+	case next.Inconclusive:
+		return fmt.Sprintf("%s. The window is too short to tell whether %s can be sustained.", text, formatRate(next))
 	}
 	return text + "."
 }
@@ -163,7 +176,11 @@ func rateRow(v *answer.VariantSummary, metrics []string, hasIntervals bool) []st
 		}
 	}
 	status := v.Status()
-	if status == answer.StatusOK {
+	switch {
+	case status != answer.StatusOK:
+	case v.Inconclusive:
+		status = "inconclusive"
+	default:
 		status = ""
 	}
 	return append(row, status)

@@ -6,6 +6,7 @@ import (
 
 	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/param"
 	"raftlab/bench/internal/stats"
 	"raftlab/internal/humanize"
 	"raftlab/kv/setting"
@@ -30,9 +31,9 @@ func DescribeProblem(c *answer.Comparison) (summary, detail string) {
 	case answer.ProblemUnmeasured:
 		return "no valid trials", p.Error
 	case answer.ProblemOverloaded:
-		return "is " + answer.StatusOverloaded, ""
+		return missesRate(p.OutOfClients), ""
 	case answer.ProblemBaselineOverloaded:
-		return "baseline is " + answer.StatusOverloaded, ""
+		return "baseline " + missesRate(p.OutOfClients), ""
 	case answer.ProblemErrorRate:
 		return fmt.Sprintf("%s%% of %s failed", humanize.Number(100*p.ErrorRate), results.PluralOperation(p.Operation)), ""
 	case answer.ProblemPercentileFailed:
@@ -55,10 +56,35 @@ func DescribeProblem(c *answer.Comparison) (summary, detail string) {
 	return string(p.Kind), p.Error
 }
 
-// Overload is the predicate of a sentence about an overloaded variant: "is overloaded: it serves 302 of 400 ops/s".
+// Overload is the predicate of a sentence about a variant that misses its rate: "is overloaded: it serves 302 of
+// 400 ops/s".
 func Overload(v *answer.VariantSummary) string {
-	return fmt.Sprintf("is %s: it serves %s of %s ops/s", answer.StatusOverloaded,
+	return missesRate(v.OutOfClients) + ": " + AchievedRate(v)
+}
+
+// AchievedRate says how much of its rate such a variant achieves: "it serves 302 of 400 ops/s".
+func AchievedRate(v *answer.VariantSummary) string {
+	agent := "it serves"
+	if v.OutOfClients {
+		agent = v.Variant.Field(param.Clients.Name).Flag() + " can send only"
+	}
+	return fmt.Sprintf("%s %s of %s ops/s", agent,
 		humanize.Count(v.Metrics[results.MetricThroughput].Center), humanize.Count(v.Variant.Rate()))
+}
+
+func missesRate(isOutOfClients bool) string {
+	if isOutOfClients {
+		return "is " + answer.StatusOutOfClients
+	}
+	return "is " + answer.StatusOverloaded
+}
+
+// RateLimit is the beginning of a sentence that says why a variant misses its rate: "The cluster is overloaded".
+func RateLimit(v *answer.VariantSummary) string {
+	if v.OutOfClients {
+		return "The load " + missesRate(true)
+	}
+	return "The cluster " + missesRate(false)
 }
 
 // SlowStarts compares the number of slow starts of a variant with that of its baseline.

@@ -36,7 +36,7 @@ func isDrawable(h *results.Histogram) bool { return h != nil && answer.HasSample
 
 // hasDistribution reports whether a variant's histogram is worth drawing. That of an overloaded variant
 // is not, because it lacks the slowest requests.
-func hasDistribution(v *answer.VariantSummary) bool { return isDrawable(v.Latency) && !v.Overloaded }
+func hasDistribution(v *answer.VariantSummary) bool { return isDrawable(v.Latency) && !v.MissesRate() }
 
 // selectLatencies returns the histograms of the operation type that was judged, or
 // else of all operations. It returns nil if no variant has a histogram that is worth drawing.

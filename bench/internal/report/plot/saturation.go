@@ -100,7 +100,7 @@ func plotSaturation(r *report.Report, setting string, allLines []loadLine, laten
 			tooltip := r.FullName(v) + ": " + phrase.Metric(throughput.Key, e) + ", " + phrase.Metric(latency.Key, y)
 			s.Points = append(s.Points, chart.Point{
 				X: e.Center, XLo: e.Lo, XHi: e.Hi, Y: y, Tooltip: tooltip, Label: v.Variant.ValueOf(setting),
-				Hollow: v.Overloaded,
+				Hollow: v.MissesRate(),
 			})
 		}
 		all = append(all, s)
@@ -119,8 +119,8 @@ func plotSaturation(r *report.Report, setting string, allLines []loadLine, laten
 		meaning = "the offered rate in ops/s"
 	}
 	c.AddCaption(fmt.Sprintf("%s. Labels give %s.", phrase.Capitalize(describeLoop(variants...)), meaning))
-	if slices.ContainsFunc(variants, func(v *answer.VariantSummary) bool { return v.Overloaded }) {
-		c.AddCaption("Hollow markers are overloaded: their latency is at least the one shown.")
+	if slices.ContainsFunc(variants, func(v *answer.VariantSummary) bool { return v.MissesRate() }) {
+		c.AddCaption("Hollow markers did not keep up with their rate: their latency is at least the one shown.")
 	}
 	c.AddCaption(ErrorBarCaption(all))
 	if omitted := len(allLines) - len(lines); omitted > 0 {

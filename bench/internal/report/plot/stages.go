@@ -34,7 +34,7 @@ func stageChart(r *report.Report, path stage.Path, subset stage.Subset) *chart.C
 	stages := path.Stages()
 	s := selectVariants(r, func(v *answer.VariantSummary) bool {
 		b := v.Breakdown(stages, subset)
-		return b != nil && !b.ServerOnly && !v.Overloaded
+		return b != nil && !b.ServerOnly && !v.MissesRate()
 	})
 	if s == nil {
 		return nil

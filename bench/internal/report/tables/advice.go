@@ -51,7 +51,10 @@ func AdviceCell(r *report.Report, v *answer.VariantSummary) Cell {
 
 // FailureCell returns the word for a row whose advice is [answer.Failed].
 func FailureCell(row *answer.Row) Cell {
-	if row.Problem.Kind == answer.ProblemOverloaded {
+	switch {
+	case row.Problem.OutOfClients:
+		return Cell{Text: answer.StatusOutOfClients, Tone: doc.Bad}
+	case row.Problem.Kind == answer.ProblemOverloaded:
 		return Cell{Text: answer.StatusOverloaded, Tone: doc.Bad}
 	}
 	return Cell{Text: "fails", Tone: doc.Bad}

@@ -10,6 +10,7 @@ const (
 	Censored            Kind = "censored"
 	CoordinatedOmission Kind = "coordinated-omission"
 	OptimisticRate      Kind = "optimistic-rate"
+	RateInconclusive    Kind = "rate-inconclusive"
 	FewSamples          Kind = "few-samples"
 	InvalidTrials       Kind = "invalid-trials"
 	Lag                 Kind = "lag"
@@ -111,6 +112,11 @@ var wordings = []wording{
 		fact: "a real node may not sustain {{.rate}}, which took nearly all of the simulated CPU",
 	},
 	{
+		kind:   RateInconclusive,
+		fact:   "the window is too short to tell whether {{.rates}} can be sustained",
+		remedy: "use a longer --duration",
+	},
+	{
 		kind:   FewSamples,
 		fact:   "{{.metric}} was computed from {{.requests}}, but needs {{.needed}} to be reliable",
 		remedy: "use a longer --duration",
@@ -207,12 +213,7 @@ var wordings = []wording{
 			"target",
 		remedy: "try --clients {{.suggested}}",
 	},
-	{
-		kind: Backlog,
-		fact: "clients={{.clients}} did not keep up with rate={{.rate}}, so the load ended with a backlog, which the " +
-			"errors and latencies omit",
-		remedy: "set a lower rate",
-	},
+	{kind: Backlog, fact: "the load ended with unsent operations, so its latencies are lower bounds"},
 	{kind: Election, fact: "a leader election occurred during the measurement window"},
 	{kind: NoCounters, fact: "counters are missing because a node exited or did not respond"},
 	{kind: Errors, fact: "operations failed: {{.codes}}{{with .example}}, such as {{.}}{{end}}"},

@@ -179,9 +179,9 @@ func (e *evaluator) applyFailures(row *answer.GateRow, v, baseline *analysis.Sam
 		row.Status = answer.GatePassed
 		row.Problem = baseline.ErrorProblem(answer.ProblemBaselineFailed)
 	case baseline.LacksByOverload(row.Metric):
-		row.Problem = &answer.Problem{Kind: answer.ProblemBaselineOverloaded}
+		row.Problem = &answer.Problem{Kind: answer.ProblemBaselineOverloaded, OutOfClients: baseline.OutOfClients}
 	case v.LacksByOverload(row.Metric):
-		row.Problem = &answer.Problem{Kind: answer.ProblemOverloaded}
+		row.Problem = &answer.Problem{Kind: answer.ProblemOverloaded, OutOfClients: v.OutOfClients}
 		if v.OverloadedTrials >= baseline.OverloadedTrials+results.MaxConsecutiveFailures {
 			row.Status = answer.GateRegression
 		}

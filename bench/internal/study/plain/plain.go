@@ -3,6 +3,7 @@
 package plain
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -30,12 +31,13 @@ func (s Study) Analyze(run *results.Run) (answer.Summary, answer.Answer) {
 	return summary, answer
 }
 
-// Outcome implements [study.Study]. It does not repeat a reason that the report has just given.
+// Outcome implements [study.Study]. A load that misses its rate has failed, even if it has a value for
+// its metric, such as a downtime. Outcome does not repeat a reason that the report has just given.
 func (s Study) Outcome(r *report.Report) error {
 	if trials := r.Run.Trials; len(trials) == 1 && trials[0].Operations > 0 && r.Summary.Variants[0].Failed {
 		return errors.New("the load failed")
 	}
-	return s.Study.Outcome(r)
+	return cmp.Or(s.Study.Outcome(r), compare.CheckRates(r))
 }
 
 // Schedule implements [study.Study].

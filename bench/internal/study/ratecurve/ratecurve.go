@@ -64,9 +64,9 @@ func (Study) Analyze(run *results.Run) (answer.Summary, answer.Answer) {
 	return compare.AnalyzeGroups(run)
 }
 
-// Outcome implements [study.Study]. A curve is a result even if all its points are overloaded.
+// Outcome implements [study.Study]. A curve is a result even if all its points miss their rates.
 func (s Study) Outcome(r *report.Report) error {
-	if err := s.Study.Outcome(r); !errors.Is(err, compare.ErrOverloaded) {
+	if err := s.Study.Outcome(r); !errors.Is(err, compare.CheckRates(r)) {
 		return err
 	}
 	return nil

@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -40,68 +42,129 @@ func runSimulation(t *testing.T, flags string, more ...string) (o outcome, run *
 	return o, run
 }
 
-// kindsOfRun has the flags of each kind for a rate, with the exit code that an overload causes. The compared
-// setting does not affect the link.
+// kindsOfRun has the flags of each kind for a rate and a slightly higher one, with the exit code that an
+// overload causes. The compared setting does not affect the link.
 var kindsOfRun = []struct {
 	flags string
 	code  int
 }{
-	{flags: "--rate %[1]d", code: 1},
-	{flags: "--rate %[1]d --codec proto,zero-copy --repetitions 1", code: 1},
-	{flags: "--rate %[1]d,%[1]d.5"},
-	{flags: "--rate %[1]d --codec proto,zero-copy --repetitions 4 --max-regression 50%%", code: 1},
-	{flags: "--rate %[1]d --explain"},
+	{flags: "--rate %[1]v", code: 1},
+	{flags: "--rate %[1]v --codec proto,zero-copy --repetitions 1", code: 1},
+	{flags: "--rate %[1]v,%[2]v"},
+	{flags: "--rate %[1]v --codec proto,zero-copy --repetitions 4 --max-regression 50%%", code: 1},
+	{flags: "--rate %[1]v --explain"},
 }
 
-// drawBottleneck returns the flags of a cluster and a load whose only bottleneck is a lossless link, and how many
-// operations per second that carries. A window of 2 s has at least 400 random arrivals at that rate, because a few
-// dozen may offer 30% more or less than their rate.
-func drawBottleneck(r *rand.Rand) (flags string, capacity float64) {
+// A bottleneck is a cluster and a load that only a lossless link limits.
+type bottleneck struct {
+	flags string
+	// capacity is how many operations per second the link carries. maxCapacity is the same without their headers.
+	capacity, maxCapacity float64
+	// largeRatio is the share of the slowest kind of operation, which is 1 if all values have the same size.
+	largeRatio float64
+	isEven     bool
+}
+
+func drawBottleneck(r *rand.Rand) bottleneck {
 	const overhead = 150 // bytes for the key and the headers of an entry
-	arrivals := oneOf(r, "random", "even")
-	capacity = oneOf[float64](r, 250, 400)
-	if arrivals == "even" {
-		capacity = oneOf[float64](r, 20, 60, 250)
-	}
+	arrivals := oneOf(r, "random", "random", "even")
+	b := bottleneck{capacity: oneOf[float64](r, 20, 60, 250, 400), largeRatio: 1, isEven: arrivals == "even"}
 	size := oneOf(r, 4*kiB, 8*kiB, 16*kiB)
-	flags = fmt.Sprintf("--arrivals %s --value-size %d --link-bandwidth %.0fB/s --link-delay %v --nodes %d --keys 40 %s",
-		arrivals, size, capacity*float64(size+overhead), oneOf(r, 0, 1*ms, 10*ms, 30*ms), oneOf(r, 2, 3, 3, 5),
+	sizes := fmt.Sprint("--value-size ", size)
+	if r.IntN(2) == 0 { // the same mean size, of which small values make up 1 KiB
+		b.largeRatio = oneOf(r, 0.01, 0.05, 0.25)
+		large := kiB + int(float64(size-kiB)/b.largeRatio)
+		sizes = fmt.Sprintf("--value-size 1KiB --large-value-size %d --large-value-ratio %v", large, b.largeRatio)
+	}
+	bandwidth := b.capacity * float64(size+overhead)
+	b.maxCapacity = bandwidth / float64(size)
+	b.flags = fmt.Sprintf("--arrivals %s %s --link-bandwidth %.0fB/s --link-delay %v --nodes %d --keys 40 %s",
+		arrivals, sizes, bandwidth, oneOf(r, 0, 1*ms, 10*ms, 30*ms), oneOf(r, 2, 3, 3, 5),
 		oneOf(r, "", "", "--clients 64", "--storage wal", "--batching none", "--client-delay 10ms"))
 	if window := oneOf[time.Duration](r, 0, 0, 2, 2, 3, 7) * time.Second; window > 0 {
-		flags += fmt.Sprint(" --duration ", window)
+		b.flags += fmt.Sprint(" --duration ", window)
 	}
-	return flags, capacity
+	return b
 }
 
-// TestLawOfOverload holds that every kind of run says "overloaded" at 1.3 times the capacity of a link, and none at
-// 0.7 times. A seed's remainder selects the kind.
+// mustTell reports whether a window has enough operations for a verdict: 400 of the slowest kind, or any number
+// that are all alike.
+func (b bottleneck) mustTell(rate, windowSeconds float64) bool {
+	return rate*b.largeRatio*windowSeconds >= 400 || b.isEven && b.largeRatio == 1
+}
+
+// TestLawOfOverload holds for every kind of run on a link:
+//
+//   - At 0.8 times its capacity, a run never says "overloaded".
+//   - More than 5% above its capacity, no rate is sustained. A run says "overloaded", or that it cannot tell.
+//   - With enough operations, it can tell at 0.8 and at 1.2 times the capacity.
+//
+// A seed's remainder selects the kind.
 func TestLawOfOverload(t *testing.T) {
-	fixed := []uint64{2, 5, 1, 3, 4, 6}
+	fixed := []uint64{2, 5, 1, 3, 4, 6, 7, 10}
 	if testing.Short() {
 		t.Log("skipped the slower seeds with -short")
 		fixed = fixed[:2]
 	}
 	for _, seed := range seedsOr(t, fixed) {
 		kind := kindsOfRun[seed%uint64(len(kindsOfRun))]
-		flags, capacity := drawBottleneck(rand.New(rand.NewPCG(seed, 0)))
-		for _, utilization := range []float64{0.7, 1.3} {
-			t.Run(fmt.Sprint(seed, "/", utilization), func(t *testing.T) {
-				load := fmt.Sprintf(kind.flags, int(utilization*capacity))
-				o, run := runSimulation(t, fmt.Sprintf("--seed %d %s %s", seed, flags, load))
-				isOverloaded := utilization > 1
-				assert.Equal(t, isOverloaded, strings.Contains(o.stdout, "overloaded"))
+		b := drawBottleneck(rand.New(rand.NewPCG(seed, 0)))
+		for name, rate := range testutil.OnlyIfShort(t, map[string]float64{
+			"below":      math.Floor(0.8*b.capacity) - 0.5, // a curve adds 0.5
+			"just above": math.Ceil(1.051 * b.maxCapacity),
+			"above":      math.Ceil(1.2 * b.capacity),
+		}, "below", "above") {
+			t.Run(fmt.Sprint(seed, "/", name), func(t *testing.T) {
+				o, run := runSimulation(t, fmt.Sprintf("--seed %d %s %s", seed, b.flags, fmt.Sprintf(kind.flags, rate, rate+0.5)))
+				isAbove := name != "below"
+				mustTell := name != "just above" && b.mustTell(rate, run.Trials[0].WindowS)
 				for _, v := range o.results[0].Variants {
-					if v.Variant.Change == nil { // what --explain tries may change the capacity
-						assert.Equal(t, isOverloaded, v.Overloaded, v.Name)
+					if v.Variant.Change != nil { // what --explain tries may change the capacity
+						continue
+					}
+					if isAbove {
+						assert.True(t, v.Overloaded || v.Inconclusive || v.OutOfClients, "%s is sustained", v.Name)
+					}
+					if mustTell {
+						assert.Equal(t, isAbove, v.Overloaded, v.Name)
+						assert.False(t, v.Inconclusive || v.OutOfClients, v.Name)
 					}
 				}
-				if isOverloaded {
+
+				if isAbove {
+					assert.Regexp(t, "overloaded|too short to tell|out of clients", o.report())
+				} else {
+					assert.NotContains(t, o.report(), "overloaded")
+				}
+				if isAbove && mustTell {
+					assert.Contains(t, o.report(), "overloaded")
 					assert.Equal(t, kind.code, o.code)
 					assert.False(t, slices.ContainsFunc(run.Trials, func(t results.Trial) bool { return t.Failed() > 0 }))
 				}
 			})
 		}
 	}
+}
+
+// A window of 5 s has 15 large values at the capacity of this link, which is 296 ops/s.
+func TestCurveWithFewLargeValues(t *testing.T) {
+	const load = "--keys 20 --link-delay 2ms --link-bandwidth 200kB/s --value-size 16 --large-value-size 60KiB " +
+		"--large-value-ratio 0.01 --rate 100,200,300,400,500 --seed "
+	highest := regexp.MustCompile(`The highest sustained rate was (\d+) ops/s`)
+	inconclusive := 0
+	for _, seed := range testutil.FewIfShort(t, []string{"4", "1", "2", "3", "5"}) {
+		o, _ := runSimulation(t, load+seed)
+		match := highest.FindStringSubmatch(o.report())
+		require.NotNil(t, match)
+		assert.Contains(t, []string{"100", "200", "300"}, match[1])
+		for _, v := range o.results[0].Variants {
+			if v.Inconclusive {
+				inconclusive++
+				assert.Regexp(t, ` inconclusive .*too short to tell whether [^;]*`+v.Name, o.report())
+			}
+		}
+	}
+	t.Logf("%d points were inconclusive", inconclusive)
 }
 
 // The latency of an overloaded variant is compared with nothing.
@@ -158,8 +221,42 @@ func TestLoadThatOnlyTimesOut(t *testing.T) {
 	assert.Contains(t, o.stderr, "no operation was acknowledged after the warm-up (DeadlineExceeded")
 }
 
-// One client completes too few operations to show a trend.
-func TestUnsentOperationsAreNotCalledUnanswered(t *testing.T) {
-	o, _ := runSimulation(t, "--seed 1 --link-delay 500ms --keys 1 -c 1 --rate 5 -d 2s")
-	assert.Contains(t, o.report(), "The load failed: clients=1 did not keep up with rate=5")
+// If the user's clients cannot send the rate, nothing is known about the cluster.
+func TestLackOfClientsIsNoOverloadOfTheCluster(t *testing.T) {
+	for flags, tt := range map[string]struct {
+		report string
+		code   int
+	}{
+		"--link-delay 5ms -c 8 --rate 1000 -d 2s": {
+			report: `The load is out of clients: clients=8 can send only 7\d\d of 1k ops/s\..* try --clients 32`, code: 1,
+		},
+		// One client completes too few operations to show a trend.
+		"--link-delay 500ms -c 1 --rate 5 -d 2s": {report: `The load is out of clients: clients=1 `, code: 1},
+		"--link-delay 50ms -c 8 --rate 20,100 -d 2s": {
+			report: `The load is out of clients at 100 ops/s\. The highest sustained rate was 20 ops/s`,
+		},
+		"--link-delay 50ms -c 8,64 --rate 100 -d 2s --repetitions 1": {report: `clients=8 is out of clients`},
+	} {
+		o, _ := runSimulation(t, "--seed 1 --keys 1 "+flags)
+		assert.Regexp(t, tt.report, o.report())
+		assert.NotContains(t, o.stdout+o.stderr, "overloaded", flags)
+		assert.Equal(t, tt.code, o.code, flags)
+	}
+}
+
+// The link is full, but too few operations complete to show a trend.
+func TestUnsentOperationsAreNeverSustained(t *testing.T) {
+	o, run := runSimulation(t, "--seed 1 --keys 1 --link-delay 1ms --link-bandwidth 64kB/s --value-size 64KiB "+
+		"-c 1 --rate 5 --arrivals even -d 1s --warmup 0")
+	require.NotZero(t, run.Trials[0].Backlog)
+	assert.Regexp(t, "too short to tell whether rate=5 can be sustained.* unsent operations", o.report())
+	assert.Contains(t, o.report(), "at least")
+	assert.NotRegexp(t, "failed|overloaded", o.report())
+}
+
+func TestOverloadAfterAnEventExitsWith1(t *testing.T) {
+	o, _ := runSimulation(t, "--seed 1 --keys 10 --link-delay 1ms --link-bandwidth 100kB/s --link-bandwidth@2 1MB/s "+
+		"--value-size 1KiB --rate 200 -d 4s --metric downtime --events", "kill 2 at 1s")
+	assert.Contains(t, o.report(), "The cluster is overloaded")
+	assert.Equal(t, 1, o.code)
 }

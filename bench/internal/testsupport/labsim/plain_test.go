@@ -46,21 +46,21 @@ func TestPlainLoadFollowsItsFlags(t *testing.T) {
 		{flags: "--duration 2s --repetitions 3", rows: 30, want: `in 6 s.* geometric mean of 3`},
 		{flags: "--duration 2s --set op=mixed --set keys=10 --verify", rows: 10, want: ` get \d.* are linearizable`},
 		{flags: "--set rate=20", rows: 10, want: `open loop.* in 10 s`},
-		{flags: "--set rate=5000", code: 1, rows: 10, want: `overloaded: it serves (99.*|100) of 5k ops/s`},
+		{flags: "--set rate=5000", code: 1, rows: 10, want: `out of clients: clients=4 can send only (99.*|100) of 5k`},
 	} {
 		t.Run(c.flags, func(t *testing.T) {
 			o := runPlain(t, time.Hour, c.flags)
 			assert.Equal(t, c.code, o.code)
 			assert.Len(t, intervalRow.FindAllString(o.stderr, -1), c.rows)
 			assert.Regexp(t, c.want, o.report())
-			assert.Equal(t, c.code != 0, strings.Contains(o.stdout, "overloaded"))
+			assert.Equal(t, c.code != 0, strings.Contains(o.stdout, "out of clients"))
 		})
 	}
 }
 
 func TestOverloadIsExplainedOnce(t *testing.T) {
 	o := runPlain(t, time.Hour, "--rate 5000 --duration 2s")
-	assert.Equal(t, 1, strings.Count(o.stderr+o.report(), "it serves"), o.stderr+o.stdout)
+	assert.Equal(t, 1, strings.Count(o.stderr+o.report(), "100 of 5k ops/s"), o.stderr+o.stdout)
 }
 
 func TestInterruptedPlainLoad(t *testing.T) {

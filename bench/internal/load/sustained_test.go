@@ -1,0 +1,109 @@
+package load
+
+import (
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/internal/testutil"
+)
+
+// verdicts counts the verdicts on a link at some utilization, one for each seed.
+type verdicts struct{ sustained, inconclusive, overloaded int }
+
+// judgeLink runs a load through a model of a link. The window follows a warm-up of 1 s.
+func judgeLink(c Config, utilization float64, window time.Duration, seeds int) (v verdicts) {
+	const warmup, roundTrip = time.Second, 50 * time.Millisecond
+	load := newNominalLoad(&c)
+	bytesPerSecond := (load.rates[SmallPut]*load.sizes[SmallPut] + load.rates[LargePut]*load.sizes[LargePut]) / utilization
+	for seed := range uint64(seeds) {
+		c.Seed = seed
+		keys := rand.New(rand.NewPCG(seed, 2))
+		var link queue
+		series := &delaySeries{}
+		p := newPacer(&c)
+		for due, a := p.claim(); due < warmup+window; due, a = p.claim() {
+			size := sizeOf(&c, a.large)
+			if len(c.ValueSizes) > 0 {
+				size = c.ValueSizeOf(keys.IntN(c.Keys))
+			}
+			response := link.serve(due, time.Duration(float64(size)/bytesPerSecond*float64(time.Second))) + roundTrip
+			if due >= warmup {
+				series.add(classOf(Put, a.large), size, due-warmup, response)
+			}
+		}
+		switch {
+		case series.showsOverload(load, window):
+			v.overloaded++
+		case series.showsSustained(load, window):
+			v.sustained++
+		default:
+			v.inconclusive++
+		}
+	}
+	return v
+}
+
+func TestOnlyAnAchievedRateIsSustained(t *testing.T) {
+	const window = 5 * time.Second
+	large := LargeValues{Size: 4 << 20, Ratio: 0.01}
+	frequent := LargeValues{Size: 1 << 20, Ratio: 0.1}
+	var three SizeMix
+	require.NoError(t, three.UnmarshalText([]byte("100:90+4KiB:9+1MiB:1")))
+	seeds := 300
+	if testing.Short() {
+		seeds = 60
+	}
+	for name, tt := range testutil.OnlyIfShort(t, map[string]struct {
+		Config
+		hasManyArrivals bool
+	}{
+		"20 values":        {Config: Config{Rate: 4, ValueSize: 256}},
+		"1000 values":      {Config: Config{Rate: 200, ValueSize: 256}, hasManyArrivals: true},
+		"18 large values":  {Config: Config{Rate: 360, ValueSize: 256, Large: large}},
+		"500 large values": {Config: Config{Rate: 1000, ValueSize: 256, Large: frequent}, hasManyArrivals: true},
+		"three sizes":      {Config: Config{Rate: 360, ValueSizes: three, Keys: 300, KeyDistribution: Uniform}},
+	}, "1000 values", "18 large values") {
+		t.Run(name, func(t *testing.T) {
+			tt.Arrivals = Random
+			judge := func(utilization float64) verdicts { return judgeLink(tt.Config, utilization, window, seeds) }
+			assert.Equal(t, verdicts{sustained: seeds}, judge(0.05))
+			assert.Zero(t, judge(1.06).sustained)
+
+			below, above := judge(0.8), judge(1.2)
+			assert.Zero(t, below.overloaded)
+			assert.Zero(t, above.sustained)
+			if tt.hasManyArrivals {
+				assert.Equal(t, seeds, below.sustained)
+				assert.Equal(t, seeds, above.overloaded)
+			}
+		})
+	}
+}
+
+// The link is fast enough, but the window ends before it has served a burst.
+func TestBacklogAtTheEndIsInconclusive(t *testing.T) {
+	const window = 4 * time.Second
+	c := &Config{Rate: 100}
+	for stall, want := range map[time.Duration]bool{150 * time.Millisecond: true, 400 * time.Millisecond: false} {
+		var q queue
+		s := seriesOf(c, window, func(due time.Duration, _ bool) time.Duration {
+			if due >= window-50*time.Millisecond {
+				q.freeAt = max(q.freeAt, window+stall)
+			}
+			return q.serve(due, time.Millisecond) + time.Second // a long round trip is no backlog
+		})
+		assert.Equal(t, want, s.showsSustained(newNominalLoad(c), window), stall)
+	}
+}
+
+func TestMeanSmallSizeFollowsTheKeys(t *testing.T) {
+	mix := SizeMix{{Min: 100, Max: 100, Weight: 99}, {Min: 1 << 20, Max: 2 << 20, Weight: 1}}
+	few := Config{ValueSizes: mix, Keys: 10, KeyDistribution: Uniform}
+	assert.InDelta(t, 100, few.meanSmallSize(), 0, "none of these keys has a large value")
+	many := Config{ValueSizes: mix, Keys: 1e6, KeyDistribution: Uniform}
+	assert.InEpsilon(t, mix.Mean(), many.meanSmallSize(), 0.01)
+}
