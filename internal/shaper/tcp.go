@@ -57,12 +57,6 @@ func (t *TCP) MaxThroughput(rtt time.Duration) float64 {
 	return min(float64(t.maxInFlight()), SegmentSize*t.meanWindow()) / rtt.Seconds()
 }
 
-// SlowStartRounds returns the round trips after which a new connection can have size bytes in flight, or
-// as many as its buffer allows.
-func (t *TCP) SlowStartRounds(size int) int {
-	return int(math.Ceil(math.Log2(max(1, segmentsOf(min(size, t.maxInFlight()))/initialWindow))))
-}
-
 func segmentsOf(size int) float64 { return math.Ceil(float64(size) / SegmentSize) }
 
 // sender is the TCP state of a pipe, whose mutex guards it. Acknowledgments are not packets and take no

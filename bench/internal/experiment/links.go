@@ -97,18 +97,6 @@ func LinkCapacity(link node.Config) setting.Rate {
 	return min(capacity, cmp.Or(link.LinkBandwidth, capacity))
 }
 
-// SlowStartTime returns how long the load takes to open the congestion window on the longest link, and to
-// complete the operations that have waited for that.
-func (s *Settings) SlowStartTime() time.Duration {
-	const completionRounds = 2
-	link := s.ClusterConfig().WorstLink()
-	rtt := 2 * (link.LinkDelay + link.LinkJitter)
-	inFlight := max(s.Load.Clients, int(s.Load.Rate*rtt.Seconds()))
-	// However small an operation is, it may take a segment.
-	size := int(s.footprint().bytesInFlight(inFlight)) + inFlight*shaper.SegmentSize
-	return time.Duration(tcpOf(link).SlowStartRounds(size)+completionRounds) * rtt
-}
-
 // TrailsByChance reports whether a follower has the same lossy link as the one that completes the first
 // leader's quorum. Each connection draws its own losses and the luckier ones set the pace, so the lag of the
 // others wanders without bound, although they are just as fast.

@@ -35,7 +35,7 @@ const maxProfileDuration = 20 * time.Second
 type Measure struct {
 	// Warmup is how long the load runs before each measurement window. Unless WarmupRange is fixed,
 	// a trial with large values first warms up the heaps of its nodes.
-	Warmup time.Duration `setting:"warmup" max:"1h" usage:"length of the warm-up before each trial; unless it is set explicitly, a closed loop extends it to 3 latencies (up to 10s), it outlasts TCP's slow start on a link-delay, it is at least 1s in a run with other stores, and a load of large values first warms up the heaps of the nodes; a simulation ends it when it has counted enough operations, snapshots and losses"`
+	Warmup time.Duration `setting:"warmup" max:"1h" usage:"length of the warm-up before each trial; unless it is set explicitly, a closed loop extends it to 3 latencies (up to 10s), any load extends it until its throughput and latency have stopped improving, it is at least 1s in a run with other stores, and a load of large values first warms up the heaps of the nodes; a simulation ends it when it has counted enough operations, snapshots and losses"`
 	// Duration is the length of the measurement window.
 	Duration time.Duration `setting:"duration" min:"50ms" max:"1h" usage:"length of the measurement window of each trial; unless it is set explicitly, a closed loop extends it to 10 latencies (up to 20s), a trial that is judged by a catch-up ends soon after it, and a simulation ends it when it has counted enough operations, snapshots and losses"`
 	// WarmupRange and DurationRange hold the lengths to which a study or the lab may adapt these two. A range is

@@ -13,40 +13,33 @@ import (
 const (
 	// minWindowLatencies is the number of mean latencies below which a window is too short for a verdict.
 	minWindowLatencies = 4
-	// In real time, slow operations extend the lengths of a closed loop up to these limits.
+	// These limit the lengths of a load that has no budget of work, because it runs in real time or
+	// has events.
 	maxExtendedWarmup = 10 * time.Second
 	maxExtendedWindow = 20 * time.Second
 	// minTrendWindow is the time in which an open loop or a follower that is 10% too slow falls noticeably behind.
 	minTrendWindow = 2 * time.Second
 )
 
-// PlannedWarmup returns a variant's warm-up before its load has counted anything.
-func (p *Planner) PlannedWarmup(s *experiment.Settings) time.Duration {
-	measure := &p.experiment.Measure
-	if measure.WarmupRange.IsFixed() || measure.Warmup == 0 {
-		return measure.Warmup
-	}
-	return max(measure.Warmup, s.SlowStartTime())
-}
-
 // planLoad returns a variant's load with its planned lengths, and the ranges within which they may change.
 func (p *Planner) planLoad(s *experiment.Settings, kind string, window time.Duration) load.Plan {
 	measure := &p.experiment.Measure
-	plan := load.Plan{Config: s.LoadConfig(), Warmup: p.PlannedWarmup(s), Duration: window}
+	plan := load.Plan{Config: s.LoadConfig(), Warmup: measure.Warmup, Duration: window}
 
+	plan.WarmupRange = measure.WarmupRange.Narrow(plan.Warmup, maxExtendedWarmup)
 	switch {
-	case p.hasEvents: // they are timed for the planned lengths
+	case p.hasEvents: // they are timed for the planned window
 	case s.IsSimulated():
 		minWarmup, minWindow := minCountedLengths(s, &plan)
-		if plan.Warmup > 0 {
-			plan.WarmupRange = measure.WarmupRange.Narrow(minWarmup, load.MaxCountedWarmup)
-		}
+		plan.WarmupRange = measure.WarmupRange.Narrow(minWarmup, load.MaxCountedWarmup)
 		plan.DurationRange = measure.DurationRange.Narrow(minWindow, load.MaxCountedWindow)
 		setsInterval := !plan.DurationRange.IsFixed() && !p.experiment.IsExplicit("interval")
 		plan.Counting = &load.Counting{SetsInterval: setsInterval}
 	case plan.Rate == 0: // an open loop counts its operations however late they complete
-		plan.WarmupRange = measure.WarmupRange.Narrow(plan.Warmup, maxExtendedWarmup)
 		plan.DurationRange = measure.DurationRange.Narrow(window, maxExtendedWindow)
+	}
+	if plan.Warmup == 0 {
+		plan.WarmupRange = load.LengthRange{}
 	}
 	if kind == results.TrialProfile {
 		plan.DurationRange = load.LengthRange{}
@@ -59,7 +52,7 @@ func minCountedLengths(s *experiment.Settings, planned *load.Plan) (warmup, wind
 	if planned.Rate > 0 || len(s.Cluster.PerNode) > 0 {
 		return planned.Warmup, min(planned.Duration, minTrendWindow)
 	}
-	return s.SlowStartTime(), min(planned.Duration, load.MinCountedLength)
+	return 0, min(planned.Duration, load.MinCountedLength)
 }
 
 // lengths holds the warm-up and the window that a trial has got.

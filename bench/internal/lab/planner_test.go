@@ -137,8 +137,8 @@ func TestWhichLengthsAreExtended(t *testing.T) {
 		"fixed: {clients: 4}":                {warmup: true, window: true},
 		"measure: {warmup: 1s}":              {window: true},
 		"measure: {duration: 1s}":            {warmup: true},
-		"fixed: {rate: 10}":                  {},
-		"vary: {events: [none, join at 1s]}": {},
+		"fixed: {rate: 10}":                  {warmup: true},
+		"vary: {events: [none, join at 1s]}": {warmup: true},
 	} {
 		cfg := newTestTrial(newTestPlanner(t, source), 0, 1).loadPlan()
 		assert.Equal(t, want.warmup, !cfg.WarmupRange.IsFixed(), source)
@@ -149,10 +149,9 @@ func TestWhichLengthsAreExtended(t *testing.T) {
 func TestSimulationKeepsItsMinimumLengths(t *testing.T) {
 	const ms = time.Millisecond
 	for settings, want := range map[string]lengths{
-		"clients: 4":                   {Window: 50 * ms},
-		"clients: 1, link-delay: 75ms": {Warmup: 300 * ms, Window: 50 * ms},
-		"rate: 10":                     {Warmup: 500 * ms, Window: 2 * time.Second},
-		"cores@3: 1":                   {Warmup: 500 * ms, Window: 2 * time.Second},
+		"clients: 4": {Window: 50 * ms},
+		"rate: 10":   {Warmup: 500 * ms, Window: 2 * time.Second},
+		"cores@3: 1": {Warmup: 500 * ms, Window: 2 * time.Second},
 	} {
 		p := newTestPlanner(t, "fixed: {topology: simulated, "+settings+"}")
 		cfg := p.planLoad(&p.matrix.Variants[0].Settings, results.TrialMeasured, 10*time.Second)

@@ -64,11 +64,10 @@ func (l *Lab) measureUntilInterrupt(ctx context.Context, t *trial) ([]results.Tr
 
 // wholeWindow is the state of a trial that is measured in one uninterrupted window.
 type wholeWindow struct {
-	t           *trial
-	task        *generator.Task
-	extraWarmup time.Duration // the part of the task's warm-up that shiftPhase has added
-	early       earlyEnd
-	counted     chan struct{} // closed when the load ends the window on its counts
+	t       *trial
+	task    *generator.Task
+	early   earlyEnd
+	counted chan struct{} // closed when the load ends the window on its counts
 
 	profiler  *profile.Profiler  // nil unless the job asks for profiles
 	recorder  *activity.Recorder // may be nil
@@ -126,8 +125,7 @@ func (t *trial) planWindow(ctx context.Context) *wholeWindow {
 		early:   earlyEnd{served: make(chan struct{}), reached: make(chan struct{})},
 		counted: make(chan struct{}),
 	}
-	w.extraWarmup = t.shiftPhase(ctx, w.task.Load.Warmup)
-	w.task.Load.Warmup += w.extraWarmup
+	w.task.Load.ExtraWarmup = t.shiftPhase(ctx, w.task.Load.Warmup)
 	w.task.Hooks = load.Hooks{Requests: t.bed.Capture.Requests(), Interrupt: t.interrupt, EndWindow: w.early.reached}
 	return w
 }
@@ -256,7 +254,7 @@ func (w *wholeWindow) sampleEnd(ctx context.Context, busyBefore testbed.BusyTime
 func (w *wholeWindow) evaluate(ctx context.Context) error {
 	t := w.t
 	m := &w.measured
-	t.recordLengths(lengths{Warmup: m.load.Plan.Warmup - w.extraWarmup, Window: m.load.Plan.Duration})
+	t.recordLengths(lengths{Warmup: m.load.Plan.Warmup - m.load.Plan.ExtraWarmup, Window: m.load.Plan.Duration})
 	t.loadTime += m.load.Plan.Warmup + m.load.Window()
 	t.evaluate(m)
 	t.recordUtilization(m.after.At.Sub(m.before.At), &m.busy)

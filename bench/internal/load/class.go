@@ -27,6 +27,14 @@ func classOf(kind Kind, large bool) Class {
 	return SmallPut + Class(kind)
 }
 
+// small returns the class of the same type of operation with a small value.
+func (c Class) small() Class {
+	if c == LargePut || c == LargeGet {
+		return c - LargePut + SmallPut
+	}
+	return c
+}
+
 func (op *Op) class() Class {
 	switch {
 	case op.Kind == Scan:

@@ -161,7 +161,7 @@ func (c *client) send(ctx context.Context, o *operation) {
 		c.request(ctx, o.op, o.start, o)
 	}
 	if sizesWindow {
-		e.classTimes.end(o.op.class(), o.end, e.plan.bytesOf(o.op, &o.result))
+		e.classTimes.end(o.op.class(), o.due, o.end, e.plan.bytesOf(o.op, &o.result))
 	}
 	e.growth.endOperation(o.end, o.result.Err)
 }

@@ -98,6 +98,8 @@ type tally struct {
 	setbacks []Setback
 	// isUnsettled is the result of Counting.IsUnsettled. It is false except in the checks of a window.
 	isUnsettled bool
+	// settling is settled except in the checks of a warm-up.
+	settling settling
 }
 
 // tally returns what the execution has counted since it began.
@@ -142,6 +144,14 @@ func (t *tally) timeForWork(operations, bytes float64) time.Duration {
 	return min(t.timeFor(t.operations, operations), t.timeFor(t.bytes, bytes))
 }
 
+// timeToSettle returns 0 if the target has settled, and otherwise the time of the next check.
+func (t *tally) timeToSettle() time.Duration {
+	if t.settling == settled {
+		return 0
+	}
+	return t.elapsed + t.elapsed/checksPerWindow
+}
+
 // phase is the warm-up or the window of a load.
 type phase struct {
 	plan      *Plan
@@ -168,14 +178,14 @@ func (p phase) length(t *tally) time.Duration {
 	case p.limits.IsFixed():
 		return p.planned
 	case p.plan.Counting == nil:
-		return p.limits.Clamp(extend(p.planned, p.latencies*t.latency))
+		return p.limits.Clamp(extend(p.planned, max(p.latencies*t.latency, t.timeToSettle())))
 	}
 	enough := max(
 		t.timeForWork(p.share*p.plan.enoughOperations(), p.share*enoughBytes),
 		t.timeFor(t.operations*p.plan.rarestShare(), p.share*enoughRare),
 		time.Duration(p.share*enoughLatencies)*t.latency,
 	)
-	length := min(p.planned, enough)
+	length := max(min(p.planned, enough), t.timeToSettle())
 	for _, g := range p.goals(t) {
 		length = max(length, t.timeFor(g.count, g.needed))
 	}
@@ -226,7 +236,12 @@ func (p phase) goals(t *tally) []goal {
 
 // shortfall returns the first goal that the phase has missed with its final tally, or nil.
 func (p phase) shortfall(t *tally) *Shortfall {
-	if p.plan.Counting == nil || p.limits.IsFixed() {
+	switch {
+	case p.limits.IsFixed():
+		return nil
+	case t.settling == speedingUp: // the latest can only be the first of two that agree
+		return &Shortfall{InWarmup: true, Name: "intervals in a steady state", Count: 1, Needed: 2}
+	case p.plan.Counting == nil:
 		return nil
 	}
 	for _, g := range p.goals(t) {

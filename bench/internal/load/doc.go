@@ -83,12 +83,21 @@
 // latency of its slowest [Class]. Within Plan.DurationRange, the window lasts at least 10 times that
 // latency. Neither interrupts the load.
 //
+// # Steady state
+//
+// A new connection carries little until TCP and gRPC have widened their windows, and the operations
+// that queue meanwhile take time to drain. Within Plan.WarmupRange, the warm-up of both kinds of
+// loop therefore lasts at least 3 times the lowest latency of each type of operation. If there has
+// been a standing queue, it lasts 12 times that, and until the throughput has stopped rising and
+// the highest latency has stopped falling. Overload does neither, so it does not prolong the
+// warm-up. Measurement.Shortfall says if the target was still speeding up at the end of the range.
+//
 // # Counted lengths
 //
 // With Plan.Counting, each of the two ends on what it has counted. It ends before its planned length if it
 // has plenty of operations, and continues beyond that while it lacks those latencies, operations of the
 // rarest kind, or a [Setback] that matters. A budget of work bounds both, and Measurement.Shortfall says what
-// was missing if it ran out. A steady throughput never ends either: a target can be steady at twice its true
+// was missing if it ran out. A steady throughput alone ends neither: a target can be steady at twice its true
 // speed until its first setback.
 //
 // # Staggered starts

@@ -17,7 +17,8 @@ type Measurement struct {
 	Start, End time.Time
 	// Interrupted reports that Hooks.Interrupt has ended the window early.
 	Interrupted bool
-	// Shortfall is what a counted window lacked, or else its warm-up. It is nil if neither lacked anything.
+	// Shortfall is what a counted window lacked, or else the warm-up. It is nil if neither lacked
+	// anything.
 	Shortfall *Shortfall
 	// DrainTime is the time from End to the completion of the last counted operation. It is 0 in a
 	// closed loop.

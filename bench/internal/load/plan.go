@@ -11,10 +11,13 @@ type Plan struct {
 
 	// Warmup is how long the load runs before the measurement window.
 	Warmup time.Duration
+	// ExtraWarmup is for how long the warm-up of Run goes on once it would be over, whatever its
+	// length. Measurement.Plan.Warmup includes it.
+	ExtraWarmup time.Duration
 	// Duration is the length of the measurement window.
 	Duration time.Duration
 	// WarmupRange and DurationRange let Run adapt Warmup and Duration, which they must include unless they are
-	// fixed. In an open loop, that requires Counting.
+	// fixed. The window of an open loop adapts only with Counting.
 	WarmupRange, DurationRange LengthRange
 	// Counting, if not nil, makes Run choose from these ranges by its counts instead of the latency alone. It
 	// requires virtual time.

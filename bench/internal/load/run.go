@@ -47,10 +47,10 @@ func Run(ctx context.Context, plan Plan, target Target, hooks Hooks) (*Measureme
 		onInterval = func(Interval) {}
 	}
 
-	e := s.newExecution(plan.Warmup)
+	e := s.newExecution(plan.Warmup + plan.ExtraWarmup)
 	e.hooks = hooks
 	if plan.hasFixedLengths() {
-		e.setWindow(plan.Warmup, plan.Duration)
+		e.setWindow(plan.Warmup+plan.ExtraWarmup, plan.Duration)
 	}
 	var recordedUntil time.Duration
 	err = e.drive(ctx, func() error {

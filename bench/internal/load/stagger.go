@@ -23,7 +23,7 @@ func (e *execution) staggerPause(client int, start, end time.Duration) time.Dura
 	isInStep := e.pacer == nil && !e.isSlice && !e.plan.thinks() && e.plan.Clients > 1
 	latency := end - start
 	// The client must have been back for a latency when the window begins.
-	room := min(e.plan.maxWarmup(), e.windowStart()) - end - latency
+	room := min(e.plan.maxWarmup()+e.plan.ExtraWarmup, e.windowStart()) - end - latency
 	if !isInStep || room <= 0 {
 		return 0
 	}

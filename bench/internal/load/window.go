@@ -69,21 +69,45 @@ func (e *execution) setWindow(start, length time.Duration) {
 	close(e.hasWindow)
 }
 
+// beginWindow makes the window begin now.
+func (e *execution) beginWindow(length time.Duration) {
+	// A client takes this lock between the end of an operation and its accounting, so it cannot
+	// count one of the window as warm-up. Only one that has ended at this very moment may already
+	// have counted as that.
+	e.classTimes.mu.Lock()
+	defer e.classTimes.mu.Unlock()
+	e.setWindow(e.now()+time.Nanosecond, length)
+}
+
 // warmUp reports the intervals of the warm-up as they pass, and returns when the window begins, with the
 // length that it is expected to have. If a length is not fixed, it also sets the window.
 func (e *execution) warmUp(ctx context.Context, onInterval func(Interval)) (time.Duration, error) {
-	var start time.Duration
-	for length := e.nextWarmupEnd(0, e.plan.Warmup); ; {
+	state := tooEarlyToTell
+	isDecided := false // whether length is final
+	length := e.nextWarmupEnd(0, e.plan.Warmup)
+	for start := time.Duration(0); ; {
 		end := min(start+e.plan.Interval, length)
 		if !e.sleepUntil(ctx, end, nil) {
 			return 0, ctx.Err()
 		}
 		iv := e.endInterval(Interval{Length: end - start, Warmup: true})
 
+		// A target stays settled, or else its noise would choose the moment at which a long warm-up
+		// ends.
+		if end == length && state != settled {
+			state = e.classTimes.settling(e.now(), e.plan.DrainTimeout)
+		}
 		t := e.tally()
+		t.settling = state
 		warmup, window := e.neededLengths(&t)
-		if end == length && warmup > length {
+		switch {
+		case end < length, isDecided:
+		case warmup > length:
 			length = e.nextWarmupEnd(length, warmup)
+		default:
+			isDecided = true
+			length += e.plan.ExtraWarmup
+			e.measurement.Shortfall = e.plan.warmupPhase().shortfall(&t)
 		}
 		iv.Offset = start - length
 		iv.Remaining = max(warmup, length) - end + window
@@ -98,12 +122,10 @@ func (e *execution) warmUp(ctx context.Context, onInterval func(Interval)) (time
 			iv.Window = e.plan.DurationRange.Max
 		}
 		if !e.plan.hasFixedLengths() {
-			// An operation that has ended at this very moment may already have counted as warm-up.
-			e.setWindow(e.now()+time.Nanosecond, iv.Window)
+			e.beginWindow(iv.Window)
 		}
 		e.measurement.Plan.Duration = iv.Window
 		e.measurement.Plan.Warmup = length
-		e.measurement.Shortfall = e.plan.warmupPhase().shortfall(&t)
 		onInterval(iv)
 		return window, nil
 	}
@@ -155,6 +177,9 @@ type classTimes struct {
 		// started.
 		elapsed time.Duration
 	}
+	// series has large values in the class of the small ones. Their own latencies depend more on
+	// chance than on the state of the target.
+	series [numClasses]responseSeries
 }
 
 func (t *classTimes) begin(class Class, at time.Duration) {
@@ -164,13 +189,14 @@ func (t *classTimes) begin(class Class, at time.Duration) {
 	t.classes[class].elapsed -= at
 }
 
-func (t *classTimes) end(class Class, at time.Duration, bytes float64) {
+func (t *classTimes) end(class Class, due, at time.Duration, bytes float64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.bytes += bytes
 	t.classes[class].inFlight--
 	t.classes[class].responses++
 	t.classes[class].elapsed += at
+	t.series[class.small()].add(at, at-due)
 }
 
 func (t *classTimes) totals() (responses uint64, bytes float64) {

@@ -41,7 +41,7 @@ func (r *Runner) plannedTrials(batches ...lab.Batch) []plannedTrial {
 				window = j.Profile.Window
 			}
 			if !j.Variant.IsSimulated() {
-				t.load = r.Planner.PlannedWarmup(&j.Variant.Settings) + window +
+				t.load = r.Experiment.Measure.Warmup + window +
 					r.Planner.PhaseShift(&j.Variant.Settings, j.Repetition, window)
 			}
 			trials = append(trials, t)

@@ -47,7 +47,7 @@ func possibleKeys(plan *load.Plan) *generator.WrittenKeys {
 	// A delayed put is likely to outlast the deletion only of the keys that are deleted first.
 	const maxKeysInDoubt = 100_000
 	written := &generator.WrittenKeys{Acknowledged: true}
-	for key := range plan.Keys + maxInserts(&plan.Config, plan.Warmup+plan.Duration) {
+	for key := range plan.Keys + maxInserts(&plan.Config, max(plan.Warmup, plan.WarmupRange.Max)+plan.Duration) {
 		written.All.Add(key)
 		if key < maxKeysInDoubt {
 			written.InDoubt.Add(key)

@@ -1,6 +1,7 @@
 package labsim
 
 import (
+	"cmp"
 	"testing"
 	"time"
 
@@ -60,9 +61,11 @@ func TestBuildsOfAGateGetTheSameDurations(t *testing.T) {
 	truth := groundTruth{Throughput: 100, Deterministic: true, Cold: "build=new", ColdSlowdown: slowFor(time.Second/5, 2)}
 	run := record(t, truth, twoBuilds+" --max-regression 5% --repetitions 4 --slices off")
 	assert.Len(t, current.stores, 2*4)
+	loadS := map[int]float64{} // of the first trial of each repetition
 	for _, trial := range run.Trials {
+		loadS[trial.Repetition] = cmp.Or(loadS[trial.Repetition], trial.LoadS)
 		assert.InDelta(t, 1, trial.WindowS, 1e-9)
-		assert.InDelta(t, 1.3, trial.LoadS, 1e-9)
+		assert.InDelta(t, loadS[trial.Repetition], trial.LoadS, 1e-9)
 	}
 }
 

@@ -1,0 +1,114 @@
+package load
+
+import (
+	"context"
+	"math/rand/v2"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+)
+
+const testRoundTrip = 100 * time.Millisecond
+
+// wideningLink returns a handler for a link that carries 50 ops/s at first. That doubles after each
+// period, until it reaches the capacity.
+func wideningLink(period time.Duration, capacity float64) handler {
+	var mu sync.Mutex
+	var freeAt time.Duration
+	return func(ctx context.Context, since time.Duration, _ *Op) Result {
+		mu.Lock()
+		freeAt = max(freeAt, since)
+		rate := min(50*float64(int(1)<<min(20, freeAt/period)), capacity)
+		freeAt += time.Duration(float64(time.Second) / rate)
+		wait := freeAt - since
+		mu.Unlock()
+		return sleep(ctx, wait+testRoundTrip)
+	}
+}
+
+// settlingPlans returns a load with a short planned warm-up, as it is in real and in virtual time.
+func settlingPlans(rate float64) map[string]Plan {
+	c := testPlan()
+	c.Rate = rate
+	c.Clients = 100
+	c.Warmup = 300 * time.Millisecond
+	c.WarmupRange = LengthRange{Min: c.Warmup, Max: 10 * time.Second}
+	counted := c
+	counted.Counting = &Counting{}
+	return map[string]Plan{"real time": c, "counted": counted}
+}
+
+func TestWindowBeginsInTheSteadyState(t *testing.T) {
+	for _, rate := range []float64{0, 500} {
+		for name, c := range settlingPlans(rate) {
+			r := runInFakeTime(t, c, wideningLink(3*testRoundTrip, 2000))
+			assert.InEpsilon(t, testRoundTrip, r.ResponseAll().Max(), 0.05, "%s, rate %v", name, rate)
+			assert.Less(t, r.Plan.Warmup, 6*time.Second, "%s, rate %v", name, rate)
+			assert.Nil(t, r.Shortfall, "%s, rate %v", name, rate)
+		}
+	}
+}
+
+func TestWarmupEndsIfNothingImproves(t *testing.T) {
+	const ms = time.Millisecond
+	for target, tt := range map[string]struct {
+		handle  func() handler
+		longest time.Duration
+	}{
+		"steady":     {handle: func() handler { return fixedLatency(testRoundTrip) }, longest: 300 * ms},
+		"overloaded": {handle: func() handler { return wideningLink(time.Hour, 50) }, longest: 1700 * ms},
+	} {
+		for name, c := range settlingPlans(200) {
+			r := runInFakeTime(t, c, tt.handle())
+			assert.LessOrEqual(t, r.Plan.Warmup, tt.longest, "%s, %s", target, name)
+			assert.Nil(t, r.Shortfall, "%s, %s", target, name)
+		}
+	}
+}
+
+func TestNoiseHardlyProlongsTheWarmup(t *testing.T) {
+	const trials, planned = 200, 500 * time.Millisecond
+	r := rand.New(rand.NewPCG(1, 0))
+	var total time.Duration
+	for range trials {
+		var series responseSeries
+		var now time.Duration
+		for check := planned; ; check += check / checksPerWindow {
+			for now < check {
+				now += time.Duration(r.ExpFloat64() * float64(5*time.Millisecond))
+				series.add(now, time.Duration((1+r.ExpFloat64())*float64(5*time.Millisecond)))
+			}
+			if series.settling(now) == settled {
+				break
+			}
+		}
+		total += now
+	}
+	assert.Less(t, total/trials, planned*3/2)
+}
+
+func TestUnsettledWarmupIsAShortfall(t *testing.T) {
+	for name, c := range settlingPlans(500) {
+		c.WarmupRange.Max = 2 * time.Second
+		r := runInFakeTime(t, c, wideningLink(5*testRoundTrip, 2000))
+		assert.Equal(t, c.WarmupRange.Max, r.Plan.Warmup, name)
+		assert.Equal(t, &Shortfall{InWarmup: true, Name: "intervals in a steady state", Count: 1, Needed: 2}, r.Shortfall)
+
+		c.WarmupRange = LengthRange{}
+		r = runInFakeTime(t, c, wideningLink(5*testRoundTrip, 2000))
+		assert.Equal(t, c.Warmup, r.Plan.Warmup, name)
+		assert.Nil(t, r.Shortfall, name)
+	}
+}
+
+// Otherwise, all repetitions would settle at the same time, and meet their events in the same
+// phase.
+func TestExtraWarmupFollowsTheSteadyState(t *testing.T) {
+	c := settlingPlans(500)["real time"]
+	without := runInFakeTime(t, c, wideningLink(testRoundTrip, 2000))
+	c.ExtraWarmup = 33 * time.Millisecond
+	with := runInFakeTime(t, c, wideningLink(testRoundTrip, 2000))
+	assert.Equal(t, without.Plan.Warmup+c.ExtraWarmup, with.Plan.Warmup)
+}
