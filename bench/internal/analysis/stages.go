@@ -7,6 +7,7 @@ import (
 
 	"gonum.org/v1/gonum/floats"
 
+	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/analysis/answer/stage"
 	"raftlab/bench/internal/results"
 )
@@ -85,6 +86,24 @@ func (s *Samples) addStages(t *results.Trial) {
 			}
 			for _, part := range parts {
 				s.recordMean(part.Stage.Key(subset), t, part.MeanNs, cmp.Or(b.Response.Count, b.Count))
+			}
+		}
+	}
+}
+
+// reconcileStages makes the stages in a variant's metrics those of its breakdowns, so that every output has
+// stages that add up, or none.
+func reconcileStages(v *answer.VariantSummary) {
+	for _, path := range stage.Paths {
+		for _, subset := range stage.Subsets {
+			b := v.Breakdown(path.Stages(), subset)
+			for _, s := range path.Stages() {
+				key := s.Key(subset)
+				if b == nil {
+					delete(v.Metrics, key)
+				} else if e := v.Metrics[key]; e.Center > 0 {
+					v.Metrics[key] = e.WithCenter(b.Of(s))
+				}
 			}
 		}
 	}

@@ -1,6 +1,7 @@
 package analysis_test
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -50,6 +51,42 @@ func TestNoNegativeStage(t *testing.T) {
 	v := runtest.Summarize(run).Variants[0]
 	assert.NotContains(t, v.Metrics, stage.WriteClient.Key(stage.AllRequests))
 	assert.Nil(t, v.Breakdown(stage.WritePath.Stages(), stage.AllRequests))
+}
+
+// The nodes of an overloaded open loop time other requests than its clients do. A long wait to be sent must
+// not hide that. Tables of comparisons and results.json read the metrics, and all other outputs the breakdown.
+func TestStagesAddUpOrAreWithheld(t *testing.T) {
+	const serviceNs, responseNs = 740e6, 3600e6
+	client := func(ns float64) results.ClientTime { return results.ClientTime{Count: 3000, MeanNs: ns, SlowestNs: ns} }
+	for onNodesNs, isShown := range map[float64]bool{700e6: true, 760e6: true, 870e6: false, 2000e6: false} {
+		recorded := func(names ...string) *results.Breakdown {
+			times := []float64{0.25 * onNodesNs, 0.75 * onNodesNs}
+			return &results.Breakdown{
+				Count: 2000, Stages: names, Mean: times, Slowest: times,
+				Service: client(serviceNs), Response: client(responseNs),
+			}
+		}
+		run := runtest.OneLoad(runtest.Quiet[:1])
+		run.Trials[0].Stages = &results.Stages{Writes: recorded("queue", "disk"), Gets: recorded("confirm", "catchup")}
+		v := runtest.Summarize(run).Variants[0]
+
+		for _, path := range stage.Paths {
+			for _, subset := range stage.Subsets {
+				name := fmt.Sprintf("%s with %v ns on the nodes", path.Total().Key(subset), onNodesNs)
+				b := v.Breakdown(path.Stages(), subset)
+				assert.Equal(t, isShown, b != nil, name)
+				var sumNs float64
+				for _, s := range path.Stages() {
+					sumNs += v.Metrics[s.Key(subset)].Center
+					assert.InDelta(t, b.Of(s), v.Metrics[s.Key(subset)].Center, 1, name)
+				}
+				if isShown {
+					assert.InDelta(t, responseNs, sumNs, 1, name)
+					assert.InDelta(t, responseNs-serviceNs, b.Of(path.Unsent()), 1, name)
+				}
+			}
+		}
+	}
 }
 
 // A result names the stage that loses the most time, but only if the loss is significant.

@@ -80,7 +80,7 @@ type VariantSummary struct {
 	Error string `json:"error,omitempty"`
 	// Metrics holds the estimates over all repetitions; see [analysis.Samples.Estimate]. The keys are those
 	// of [results.Metrics] and of each [stage.Stage] and [NodeHistogram]. It omits the percentiles that have too
-	// few samples, except for the primary metric.
+	// few samples, except for the primary metric, and stages that do not add up.
 	Metrics map[string]stats.Estimate `json:"metrics"`
 	// Samples counts the acknowledged operations of all repetitions.
 	Samples uint64 `json:"samples"`

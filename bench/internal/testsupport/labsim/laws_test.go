@@ -16,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"gonum.org/v1/gonum/floats"
 
 	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/analysis/answer/stage"
@@ -174,6 +175,7 @@ func (c *lawChecker) run() {
 		c.checkLittle(metrics[results.MetricThroughput], meanNs, results.MaxBucketWidth, valid...)
 		for _, path := range stage.Paths {
 			c.checkPath(&v, path, valid)
+			c.checkStageSums(&v, path)
 		}
 	}
 }
@@ -313,7 +315,23 @@ func (c *lawChecker) checkPath(v *answer.VariantSummary, path stage.Path, trials
 	}
 }
 
-// checkStages holds that the stages of a path add up to the mean of its histogram. The report has
+// checkStageSums holds that the stages of a path add up to their total or are withheld, under any load and
+// any events.
+func (c *lawChecker) checkStageSums(v *answer.VariantSummary, path stage.Path) {
+	const roundingError = 1e-9
+	for _, subset := range stage.Subsets {
+		var sumNs float64
+		for _, s := range path.Stages() {
+			sumNs += v.Metrics[s.Key(subset)].Center
+		}
+		// There is no total if all requests were parts of read-modify-writes.
+		if totalNs := v.Metrics[path.Total().Key(subset)].Center; sumNs > 0 && totalNs > 0 {
+			c.within(lawStages, sumNs, totalNs*(1-roundingError), totalNs*(1+roundingError))
+		}
+	}
+}
+
+// checkStages holds that the total of a path's stages is the mean of its histogram. The report has
 // them only for the trials in which one node led throughout, and timed some of these operations.
 func (c *lawChecker) checkStages(
 	v *answer.VariantSummary, path stage.Path, histogram *results.Histogram, trials []*results.Trial,
@@ -326,14 +344,17 @@ func (c *lawChecker) checkStages(
 	if hasRMW || slices.ContainsFunc(trials, lacksStages) {
 		return
 	}
-	var sumNs, onNodesNs float64
-	for _, s := range path.Stages() {
-		ns := v.Metrics[s.Key(stage.AllRequests)].Center
-		sumNs += ns
-		if !s.IsRemainder() {
-			onNodesNs += ns
+	// The report withholds stages that do not add up, so these are the ones that the nodes have recorded.
+	var onNodesNs, requests float64
+	for _, trial := range trials {
+		b := trial.Stages.Writes
+		if path == stage.GetPath {
+			b = trial.Stages.Gets
 		}
+		onNodesNs += floats.Sum(b.Mean) * float64(b.Response.Count)
+		requests += float64(b.Response.Count)
 	}
+	onNodesNs /= requests
 
 	// The nodes and the clients may disagree on the operations in flight at both edges of the
 	// window.
@@ -342,14 +363,9 @@ func (c *lawChecker) checkStages(
 	for _, trial := range trials {
 		edgesNs += 2 * float64(c.clients) * slowest(trial) * 1e9 / count
 	}
-	// The client's stage is what the others leave, so it absorbs that unless it would be negative.
-	// The sum is then exact, but a bucket of the histogram is not.
-	lowest, highest := meanNs*(1-results.MaxBucketWidth), meanNs*(1+results.MaxBucketWidth)
-	if sumNs == onNodesNs {
-		highest += edgesNs
-	}
-	c.within(lawStages, sumNs, lowest, highest)
-	// The other stages are right only if they leave the client's round trip.
+	totalNs := v.Metrics[path.Total().Key(stage.AllRequests)].Center
+	c.within(lawStages, totalNs, meanNs*(1-results.MaxBucketWidth), meanNs*(1+results.MaxBucketWidth))
+	// The stages on the nodes are right only if they leave the client's round trip.
 	c.within(lawRemainder, onNodesNs, 0, meanNs*(1+results.MaxBucketWidth)-float64(minRoundTrip(c.clientDelay))+edgesNs)
 }
 

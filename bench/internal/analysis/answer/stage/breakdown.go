@@ -13,7 +13,7 @@ type Time struct {
 
 // Breakdown divides the mean latency of some requests among their stages.
 type Breakdown struct {
-	// Parts are in the order of the path.
+	// Parts are in the order of the path, and add up to TotalNs.
 	Parts []Time
 	// TotalNs is the latency that the clients see, or the sum of Parts if ServerOnly is set.
 	TotalNs float64
@@ -33,24 +33,43 @@ func (b *Breakdown) Of(stage Stage) float64 {
 	return 0
 }
 
-// NewBreakdown returns the parts that take any time. totalNs is 0 if it is unknown. It returns nil if
-// they do not add up to it: a node may have timed a slow
-// request that its client has given up on, or that ended outside the window.
+// maxMismatch is the fraction by which the stages may differ from the service time and still represent
+// the same requests. It allows for the buckets of the histograms, and for a few requests at the edges of the
+// window.
+const maxMismatch = 0.05
+
+// NewBreakdown returns the parts that take any time, which add up to totalNs. That is 0 if it is unknown.
+//
+// The nodes do not time exactly the requests that the clients count: they include those that the warm-up has
+// left or that a client has given up on, and miss those that end after the window. Their stages can therefore
+// exceed the service time, which is totalNs without the wait to be sent. NewBreakdown then divides that time
+// in their proportions, or returns nil if they exceed it by more than maxMismatch.
 func NewBreakdown(parts []Time, totalNs float64) *Breakdown {
-	const tolerance = 0.05
 	b := &Breakdown{TotalNs: totalNs, ServerOnly: totalNs == 0}
-	sum := 0.0
+	var unsentNs, sentNs float64
 	for _, part := range parts {
-		if part.MeanNs > 0 {
-			b.Parts = append(b.Parts, part)
-			sum += part.MeanNs
+		if part.MeanNs <= 0 {
+			continue
+		}
+		b.Parts = append(b.Parts, part)
+		if part.Stage.Name() == unsent {
+			unsentNs += part.MeanNs
+		} else {
+			sentNs += part.MeanNs
 		}
 	}
 	if b.ServerOnly {
-		b.TotalNs = sum
+		b.TotalNs = unsentNs + sentNs
 	}
-	if sum == 0 || math.Abs(sum/b.TotalNs-1) > tolerance {
+
+	serviceNs := b.TotalNs - unsentNs
+	if sentNs == 0 || math.Abs(sentNs-serviceNs) > maxMismatch*serviceNs {
 		return nil
+	}
+	for i, part := range b.Parts {
+		if part.Stage.Name() != unsent {
+			b.Parts[i].MeanNs *= serviceNs / sentNs
+		}
 	}
 	return b
 }

@@ -39,8 +39,8 @@ func TestBreakdownMustAddUp(t *testing.T) {
 }
 
 func TestBreakdownOmitsStagesWithoutTime(t *testing.T) {
-	b := stage.NewBreakdown(parts, 102)
-	assert.Equal(t, &stage.Breakdown{Parts: []stage.Time{parts[0], parts[2]}, TotalNs: 102}, b)
+	b := stage.NewBreakdown(parts, 100)
+	assert.Equal(t, &stage.Breakdown{Parts: []stage.Time{parts[0], parts[2]}, TotalNs: 100}, b)
 	assert.InDelta(t, 30, b.Of(stage.Queue), 0)
 	assert.Zero(t, b.Of(stage.Disk))
 }
