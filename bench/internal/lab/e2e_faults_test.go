@@ -55,7 +55,6 @@ func TestDowntimeIsAwaited(t *testing.T) {
 	trial := &run.Trials[0]
 	assert.Empty(t, trial.CensoredMetrics, trial.Problem)
 	assert.Greater(t, time.Duration(trial.DowntimeNs), 4*time.Second, "no election ends before its timeout")
-	assert.Greater(t, time.Duration(trial.LeaderlessNs), 3*time.Second)
 }
 
 // A stall and a rejection end their variant long before its window would, and it is not tried again.

@@ -14,7 +14,6 @@ const (
 	MetricSnapshotP99    = "snapshot-p99-ns"
 	MetricJoinBytes      = "join-B/s"
 	MetricJoinKeys       = "join-keys/s"
-	MetricLeaderless     = "leaderless-ns"
 	MetricLongestRPC     = "longest-rpc-ns"
 	MetricFailedOps      = "failed-ops"
 	MetricCPUPerOp       = "cpu-ns/op"
@@ -112,14 +111,6 @@ var overallMetrics = []Metric{
 		CanBePrimary: true,
 		Placement:    InMainTable,
 		Rule:         GeometricMean(func(t *Trial) (float64, bool) { return float64(t.DowntimeNs), t.DowntimeNs > 0 }),
-	},
-	{
-		Key:       MetricLeaderless,
-		Name:      "leaderless",
-		Title:     "time until a new leader was elected",
-		Unit:      UnitNanoseconds,
-		Placement: InMainTable,
-		Rule:      GeometricMean(func(t *Trial) (float64, bool) { return float64(t.LeaderlessNs), t.LeaderlessNs > 0 }),
 	},
 	{
 		Key:   MetricFailedOps,

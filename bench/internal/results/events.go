@@ -6,9 +6,6 @@ import "raftlab/bench/internal/results/eventscript"
 type EventResult struct {
 	// Events lists the injected faults and their consequences.
 	Events []Event `json:"events,omitempty"`
-	// LeaderlessNs is the longest time from the loss of a leader until another node became leader.
-	// It is 0 if no leader was lost.
-	LeaderlessNs int64 `json:"leaderless_ns,omitempty"`
 
 	// CatchUpS is the longest time that a joining or returning node took to catch up, in seconds.
 	// For a joining node it counts from the request to add it. It is 0 if there was no such node.

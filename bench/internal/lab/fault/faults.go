@@ -38,7 +38,7 @@ func (inj *Injector) startFault(ctx context.Context, s *step) error {
 		case eventscript.NodeLeader:
 			subject += ", the leader,"
 			if s.Action.HoldsBackNode() {
-				defer inj.timeElection(n.ID, s.Duration)
+				defer inj.watchElection(n.ID, s.Duration)
 			}
 		case eventscript.NodeFollower:
 			subject += ", a follower,"

@@ -50,25 +50,10 @@ type Injector struct {
 	err        error          // once a step has failed, no further step starts
 	pollers    sync.WaitGroup // goroutines that wait for elections and catch-ups
 
-	mu           sync.Mutex // guards the following fields
-	events       []results.Event
-	electionTime maxWait // until another node became the leader
+	mu     sync.Mutex // guards events
+	events []results.Event
 
 	done chan struct{} // closed when all steps have been executed and undone
-}
-
-// maxWait is the longest of several waits, or zero if there was none.
-type maxWait struct {
-	duration time.Duration
-	censored bool // at least one wait was abandoned, so duration is a lower bound
-}
-
-// recordElection records an election that lasted from start until now.
-func (inj *Injector) recordElection(start time.Time, censored bool) {
-	inj.mu.Lock()
-	defer inj.mu.Unlock()
-	inj.electionTime.duration = max(inj.electionTime.duration, time.Since(start))
-	inj.electionTime.censored = inj.electionTime.censored || censored
 }
 
 // Start executes the events of a variant in the background, with times relative to windowStart. When
@@ -140,11 +125,8 @@ func (inj *Injector) Failed() bool { return inj.err != nil || len(inj.missed) > 
 // Result returns the events and what has followed from them. It must not be called before Wait has
 // returned. wasInterrupted says whether the user has ended the trial, and so left no time for a catch-up.
 func (inj *Injector) Result(wasInterrupted bool) (results.EventResult, results.Doubts) {
-	r := results.EventResult{Events: slices.Clone(inj.events), LeaderlessNs: int64(inj.electionTime.duration)}
+	r := results.EventResult{Events: slices.Clone(inj.events)}
 	doubts := inj.addCatchUps(&r, wasInterrupted)
-	if inj.electionTime.censored {
-		doubts.CensoredMetrics = append(doubts.CensoredMetrics, results.MetricLeaderless)
-	}
 	return r, doubts
 }
 
@@ -179,11 +161,10 @@ func (inj *Injector) startStep(ctx context.Context, s *step) error {
 	return errNotImplemented
 }
 
-// timeElection measures, in the background, how long it takes until a node other than oldLeader is
-// the leader. If the fault or the recovery timeout ends first, the time is a lower bound. A
-// faultDuration of 0 means that the old leader was killed.
-func (inj *Injector) timeElection(oldLeader uint64, faultDuration time.Duration) {
-	start := time.Now()
+// watchElection logs, in the background, when a node other than oldLeader becomes the leader, unless
+// the fault or the recovery timeout ends first. A faultDuration of 0 means that the old leader was
+// killed.
+func (inj *Injector) watchElection(oldLeader uint64, faultDuration time.Duration) {
 	inj.pollers.Go(func() {
 		ctx := inj.recovery
 		if faultDuration > 0 {
@@ -196,11 +177,9 @@ func (inj *Injector) timeElection(oldLeader uint64, faultDuration time.Duration)
 			// If a killed node is the leader, it has been restarted and has won a new election.
 			if err == nil && (leader.ID != oldLeader || faultDuration == 0) {
 				inj.logNewLeader(leader.ID)
-				inj.recordElection(start, false)
 				return
 			}
 			if timer.Sleep(ctx, pollInterval) != nil {
-				inj.recordElection(start, true)
 				return
 			}
 		}

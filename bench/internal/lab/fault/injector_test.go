@@ -101,8 +101,8 @@ func TestOverlappingFaultsHaveOneCatchUp(t *testing.T) {
 	assert.Len(t, inj.catchUps, 1)
 }
 
-// The trial records the time until another node became the leader.
-func TestElectionIsTimed(t *testing.T) {
+// The timeline of a trial says when another node became the leader.
+func TestElectionIsLogged(t *testing.T) {
 	c := clustertest.Start(t, cluster.Config{})
 	script, err := eventscript.Parse("kill leader at 0s")
 	require.NoError(t, err)
@@ -113,11 +113,9 @@ func TestElectionIsTimed(t *testing.T) {
 	require.Len(t, trial.Events, 2, "%+v", trial)
 	assert.Regexp(t, "^node . became the leader$", trial.Events[1].Description)
 	assert.NotEqual(t, trial.Events[0].Node, trial.Events[1].Node)
-	assert.Positive(t, trial.LeaderlessNs)
 }
 
-// The injector waits for an election that outlasts the window. If the wait times out, the election
-// time is a lower bound.
+// The injector waits for an election that outlasts the window, until the recovery timeout.
 func TestElectionAfterTheWindow(t *testing.T) {
 	for _, awaited := range []bool{true, false} {
 		c := clustertest.Start(t, cluster.Config{})
@@ -139,8 +137,8 @@ func TestElectionAfterTheWindow(t *testing.T) {
 		endRecovery()
 		var trial results.Trial
 		record(&trial, inj)
-		assert.Positive(t, trial.LeaderlessNs)
-		assert.Equal(t, !awaited, trial.Censored(results.MetricLeaderless))
+		last := trial.Events[len(trial.Events)-1]
+		assert.Equal(t, awaited, strings.HasSuffix(last.Description, "became the leader"), "%+v", trial.Events)
 	}
 }
 

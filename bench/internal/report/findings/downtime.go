@@ -6,7 +6,6 @@ import (
 	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/advice"
-	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/eventscript"
 	"raftlab/bench/internal/results/param"
@@ -31,7 +30,7 @@ func downtimeHeadline(r *report.Report, result *answer.Result) string {
 	fault := formatFirstEvent(&first.Variant)
 	subject := "Downtime after " + fault
 	if len(ids) == 1 {
-		return fmt.Sprintf("%s: %s%s.", subject, describeDowntime(r, first), formatLeaderless(first))
+		return fmt.Sprintf("%s: %s.", subject, describeDowntime(r, first))
 	}
 	var clauses []string
 	for i, name := range advice.NameEach(r, ids...) {
@@ -55,21 +54,6 @@ func describeDowntime(r *report.Report, v *answer.VariantSummary) string {
 		return formatDowntime(r, v) + " with " + param.DetectByConnection.Flag()
 	}
 	return formatDowntime(r, v)
-}
-
-// formatLeaderless returns a clause with the part of the downtime in which there was no leader. It
-// returns "" if the election took longer than the downtime, and so was not a part of it: stale
-// reads need no leader, and clients may find the new leader before the lab's next poll does.
-func formatLeaderless(v *answer.VariantSummary) string {
-	leaderless := v.Metrics[results.MetricLeaderless]
-	if leaderless.Center == 0 || leaderless.Center > v.Metrics[results.MetricDowntime].Center {
-		return ""
-	}
-	duration := phrase.Estimate(results.MetricByKey(results.MetricLeaderless), leaderless)
-	if leaderless.Censored { // a new leader may never have been elected
-		return ", including " + duration + " without a new leader"
-	}
-	return ", including " + duration + " to elect a new leader"
 }
 
 // formatFirstEvent describes the first event of a variant: "kill leader at 1s" becomes "the leader was

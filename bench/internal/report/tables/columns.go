@@ -139,7 +139,7 @@ func shownColumns(r *report.Report, primary string) []column {
 		// Downtime is measured at a fixed rate, so errors say more about it than throughput does.
 		if primary == results.MetricDowntime {
 			switch {
-			case c.isVerdict(), c.Key == results.MetricFailedOps, c.Key == results.MetricLeaderless:
+			case c.isVerdict(), c.Key == results.MetricFailedOps:
 				c.section = ""
 			case !isWeighed(r, c.Key):
 				c.section = cmp.Or(c.section, sectionMore)

@@ -157,26 +157,18 @@ func TestWording(t *testing.T) {
 		t.Stages.Writes.Response.SlowestNs += 20e6
 	})
 
-	// The election counts as part of the downtime only if it fits into it, and a new leader is claimed
-	// only if one was elected.
-	afterKill := func(election time.Duration, censored ...string) *results.Run {
+	afterKill := func() *results.Run {
 		run := runtest.Downtime(time.Second, false)
 		run.Variants[0].Config["events"] = "kill leader at 1s"
-		return runtest.EditTrials(run, "", func(t *results.Trial) {
-			t.LeaderlessNs = int64(election)
-			t.CensoredMetrics = censored
-		})
+		return run
 	}
-	runs["downtime: no election"] = afterKill(0)
-	runs["downtime: an election"] = afterKill(900 * time.Millisecond)
-	runs["downtime: a longer election"] = afterKill(1100 * time.Millisecond)
-	runs["downtime: no new leader"] = afterKill(900*time.Millisecond, results.MetricLeaderless)
+	runs["downtime: a killed leader"] = afterKill()
 
-	detected := afterKill(0)
+	detected := afterKill()
 	detected.Variants[0].Config["failure-detector"] = "connection"
 	runs["downtime: a killed process is detected"] = detected
 
-	partial := afterKill(0)
+	partial := afterKill()
 	partial.Variants[0].Config["events"] = "partition leader from 3 at 1s for 1s"
 	runs["downtime: a partial partition"] = partial
 

@@ -161,11 +161,9 @@ func Failover() *results.Run {
 
 	b.AddTrials()
 	downtimeNs := map[string]int64{"v01": 5e6, "v02": 1100e6, "v03": 400e6}
-	leaderlessNs := map[string]int64{"v02": 1060e6, "v03": 370e6}
 	for i := range b.Run.Trials {
 		t := &b.Run.Trials[i]
 		t.DowntimeNs = downtimeNs[t.Variant] + int64(t.Repetition)*1e6
-		t.LeaderlessNs = leaderlessNs[t.Variant]
 	}
 	return Plan(b.Run, design.Question{GroupBy: []string{"events"}, IsDescriptive: true})
 }
