@@ -40,7 +40,7 @@ func TestExitCodeOfTrials(t *testing.T) {
 			Kind:       results.TrialMeasured,
 			Repetition: 1,
 			Outcome:    outcome,
-			LoadResult: results.LoadResult{Operations: operations},
+			LoadResult: results.LoadResult{Operations: operations, OpsPerS: float64(operations)},
 		}
 	}
 	var (

@@ -17,7 +17,7 @@ import (
 // such bound.
 //
 // A short window leaves a range of throughputs, and is assumed to move any other metric by the same
-// factor, as it does the latency by Little's law. A trial in which nothing completed has only that
+// factor, as it does the latency by Little's law. A trial without a throughput has only that
 // range, which bounds the throughput and the latency of all operations together. The other warnings
 // have a direction but no size, so they either leave no bound, or cannot excuse the variant at all.
 func BestCaseRatios(metric string, v, baseline *Samples) []float64 {
@@ -48,9 +48,9 @@ func BestCaseRatios(metric string, v, baseline *Samples) []float64 {
 		switch {
 		case lowest <= 0:
 			return nil
-		case t.Operations == 0 && isOverallSpeed:
+		case !t.HasThroughput() && isOverallSpeed:
 			ratios.set(metric, t.Repetition, math.Pow(highest/lowest, exponent))
-		case t.Operations == 0:
+		case !t.HasThroughput():
 		case t.Repetition <= len(measured):
 			explained := (highest / t.OpsPerS) * (b.OpsPerS / lowest)
 			ratios.set(metric, t.Repetition, measured[t.Repetition-1]*math.Pow(explained, exponent))
@@ -91,7 +91,7 @@ func (a *Analyzer) boundLoss(c answer.Comparison, level float64) *answer.Compari
 // trials.
 func (s *Samples) throughputRange(t *results.Trial) (lowest, highest float64) {
 	lowest, highest = t.OpsPerS, t.OpsPerS
-	if t.Warnings.Has(warning.ShortWindow) {
+	if t.Warnings.Has(warning.ShortWindow) || !t.HasThroughput() {
 		// Where the edges of the window fall changes the count by up to one operation per client.
 		clients := float64(param.Clients.Of(s.Variant.Config))
 		lowest = min(lowest, (float64(t.Operations)-clients)/t.WindowS)

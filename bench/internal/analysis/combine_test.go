@@ -103,6 +103,7 @@ func TestQuotientsAreSumsOverSums(t *testing.T) {
 		meanNs := []float64{1e6, 10e6}[i]
 		trial.Response["put"] = results.Latency{Count: puts, MeanNs: meanNs}
 		trial.Response["get"] = results.Latency{Count: trial.Operations - puts, MeanNs: meanNs}
+		trial.WindowS = 1
 		trial.Counters = map[string]uint64{"wal_fsyncs": 110}
 
 		batches := load.NewHistogram()

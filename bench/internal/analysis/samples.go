@@ -110,7 +110,8 @@ func (s *Samples) addAttempt(t *results.Trial, metrics []*results.Metric) {
 		return
 	}
 	for _, w := range t.Warnings {
-		if w.Kind == warning.ShortWindow {
+		// A downtime or a catch-up can be compared without a throughput.
+		if w.Kind == warning.ShortWindow || w.Kind == warning.NoThroughput && len(t.Events) == 0 {
 			s.shortWindows = append(s.shortWindows, w)
 		}
 	}

@@ -91,10 +91,16 @@ func (t *trial) adoptLengths(plan *load.Plan) {
 	}
 }
 
-// checkWindow warns if the window of a healthy closed loop was too short for its operations. A time
-// slice never is, and neither is the window of a target that was fast in its warm-up and then stalled.
+// checkWindow warns if the window of a closed loop was too short for a throughput, or that of a healthy one
+// too short for its operations. A time slice never is, and neither is the window of a target that was fast
+// in its warm-up and then stalled.
 func (t *trial) checkWindow(measured *load.Measurement) (w warning.Warning, applies bool) {
 	plan := &measured.Plan
+	if measured.ThroughputUnknown && measured.Operations > 0 && !measured.Interrupted {
+		w = warning.NoThroughput.New()
+		w.Estimate.Center = load.WindowLatencies * time.Duration(t.result.Response[results.AllOperations].MaxNs).Seconds()
+		return w, true
+	}
 	isWhole := len(t.batch.Jobs) == 1 && !measured.Interrupted
 	isHealthy := measured.Errors+measured.Unfinished == 0 && len(t.variant.Settings.Events) == 0
 	needed := float64(minWindowLatencies * plan.Clients) // each client completes one operation per latency

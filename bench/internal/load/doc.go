@@ -116,6 +116,10 @@
 // operations of each class are prorated in the same way. Prorating assumes that transfers take turns.
 // Large gets share an interface instead, and their throughput can be up to 1% too high.
 //
+// If an operation takes longer than the window of a closed loop, its share says little, because it includes
+// its wait in a queue. Only the other responses of its class show how fast that queue moves, so the throughput
+// is unknown unless the window has at least two of them.
+//
 // After the window, both wait up to Plan.DrainTimeout for operations in flight, and in [Run] each response
 // restarts that timeout. The operations that remain are reported as Measurement.Unfinished. An open loop
 // skips what it has not sent of the warm-up when the window begins, and of the window at Plan.BacklogTimeout.

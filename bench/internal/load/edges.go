@@ -32,6 +32,17 @@ func (e *edges) add(c crossing) {
 	e.crossings = append(e.crossings, c)
 }
 
+// outlast reports whether operations are too slow for a window to show their throughput; see "Accounting" in
+// the package comment. It must not be called before all clients have stopped.
+func (e *edges) outlast(r *Measurement, w *window) bool {
+	if r.Plan.isOpenLoop() { // its throughput covers the drain too
+		return false
+	}
+	return slices.ContainsFunc(e.crossings, func(c crossing) bool {
+		return c.end-c.start > w.length() && r.counts.response[c.class].TotalCount() < 2
+	})
+}
+
 // prorate sets the EdgeOperations, EdgeOperationsByClass and EdgeBytes of a finished measurement.
 // Each is prorated on its own, because the operations at the edges are not typical: a slow one is
 // the likelier to cross an edge. It must not be called before all clients have stopped.

@@ -27,6 +27,8 @@ type Measurement struct {
 	// were in flight at the end of the window and acknowledged later. These operations are not in
 	// the histograms. After an interrupt, it is how long the operations in flight had waited.
 	MaxOverrun [numClasses]time.Duration
+	// ThroughputUnknown reports that the operations of a closed loop have outlasted the window.
+	ThroughputUnknown bool
 
 	// Operations is the number of counted operations that were acknowledged.
 	Operations uint64
@@ -178,7 +180,8 @@ func (r *Measurement) Lag() *Histogram {
 func (r *Measurement) Window() time.Duration { return r.End.Sub(r.Start) }
 
 // OpsPerSecond returns the throughput of acknowledged operations over the window and the drain. An
-// overloaded open loop therefore reports the throughput of the target, not the offered load.
+// overloaded open loop therefore reports the throughput of the target, not the offered load. It
+// returns 0 with ThroughputUnknown.
 func (r *Measurement) OpsPerSecond() float64 {
 	return r.perSecond(float64(r.Operations) + r.EdgeOperations)
 }
@@ -189,6 +192,9 @@ func (r *Measurement) BytesPerSecond() float64 {
 }
 
 func (r *Measurement) perSecond(work float64) float64 {
+	if r.ThroughputUnknown {
+		return 0
+	}
 	return work / max(r.Window()+r.DrainTime, time.Nanosecond).Seconds()
 }
 

@@ -85,6 +85,7 @@ func Run(ctx context.Context, plan Plan, target Target, hooks Hooks) (*Measureme
 	if e.pacer != nil {
 		e.delays.judgeRate(r)
 	}
+	r.ThroughputUnknown = e.edges.outlast(r, &w)
 	if !r.Interrupted && (e.pacer == nil || r.Operations > 0) {
 		e.edges.prorate(r, &w)
 	}

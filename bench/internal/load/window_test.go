@@ -3,6 +3,7 @@ package load
 import (
 	"context"
 	"errors"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"testing"
@@ -90,6 +91,83 @@ func TestShrinkingBatchesDoNotExceedTheLink(t *testing.T) {
 		batches := append(slices.Repeat([]int{16}, 6), slices.Repeat([]int{1}, 1000)...)
 		assert.InEpsilon(t, 100, runInFakeTime(t, c, burstyLink(batches...)).OpsPerSecond(), 0.005, c.Warmup)
 	}
+}
+
+// batchingLink carries 1 MB/s. It takes up to batchSize waiting puts at once, and acknowledges them together
+// after a delay.
+func batchingLink(batchSize int, delay time.Duration) handler {
+	type batch struct {
+		start, end time.Duration
+		puts       int
+	}
+	var mu sync.Mutex
+	last := &batch{}
+	return func(ctx context.Context, since time.Duration, op *Op) Result {
+		mu.Lock()
+		if since >= last.start || last.puts == batchSize {
+			start := max(since, last.end)
+			last = &batch{start: start, end: start}
+		}
+		b := last
+		b.puts++
+		b.end += time.Duration(len(op.Value)) * time.Microsecond
+		mu.Unlock()
+		sleep(ctx, b.start-since)
+
+		mu.Lock()
+		end := b.end
+		mu.Unlock()
+		return sleep(ctx, end+delay-b.start)
+	}
+}
+
+// However short a window is, it has no throughput or one that the link can carry. The bytes that were only
+// waiting for their acknowledgment at its start may count too.
+func TestShortWindowDoesNotExceedTheLink(t *testing.T) {
+	const delay = 50 * time.Millisecond
+	withheld := map[bool]int{}
+	for seed := range uint64(250) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		c := testPlan()
+		c.Seed = seed
+		c.Clients = 1 << random.IntN(6)
+		c.ValueSize = 8 << 10 << random.IntN(5)
+		if random.IntN(2) == 0 {
+			c.Large = LargeValues{Size: 1 << 20, Ratio: 0.05}
+		}
+		c.Warmup = time.Duration(random.IntN(5000)) * time.Millisecond
+		c.Duration = time.Duration(300+random.IntN(1700)) * time.Millisecond
+		c.DrainTimeout = time.Minute
+		r := runInFakeTime(t, c, batchingLink(1<<random.IntN(6), delay))
+		withheld[r.ThroughputUnknown]++
+		assert.LessOrEqual(t, r.BytesPerSecond(), 1e6*(1+delay.Seconds()/c.Duration.Seconds()), "seed %d", seed)
+	}
+	assert.Greater(t, withheld[false], withheld[true], "most windows have a throughput")
+}
+
+// Small puts overtake the large ones, which take at least 1 s.
+func TestWindowShorterThanAPutHasNoThroughput(t *testing.T) {
+	for seed := range uint64(4) {
+		c := mixedSizes(seed)
+		c.Duration = 500 * time.Millisecond
+		r := runInFakeTime(t, c, thinLink(true))
+		assert.True(t, r.ThroughputUnknown, seed)
+		assert.Zero(t, r.BytesPerSecond(), seed)
+		assert.Zero(t, r.OpsPerSecond(), seed)
+	}
+}
+
+// Events cause stalls that can be longer than the window, which has counted other operations before.
+func TestLongStallKeepsTheThroughput(t *testing.T) {
+	c := testPlan()
+	c.DrainTimeout = time.Minute
+	r := runInFakeTime(t, c, func(ctx context.Context, since time.Duration, _ *Op) Result {
+		if since >= c.Duration/4 {
+			return sleep(ctx, 3*c.Duration)
+		}
+		return sleep(ctx, 7*time.Millisecond)
+	})
+	assert.InEpsilon(t, float64(r.Operations)/c.Duration.Seconds(), r.OpsPerSecond(), 0.05)
 }
 
 func TestSlowOperationsExtendTheLengths(t *testing.T) {
@@ -182,7 +260,7 @@ func TestBytesDoNotExceedTheLink(t *testing.T) {
 func TestOvertakingDoesNotDistortBytes(t *testing.T) {
 	for seed := range uint64(3) {
 		c := mixedSizes(seed)
-		c.Duration = 2 * time.Second
+		c.Duration = 2500 * time.Millisecond
 		assert.InEpsilon(t, 1e6, runInFakeTime(t, c, thinLink(true)).BytesPerSecond(), 0.015, seed)
 	}
 }

@@ -48,7 +48,7 @@ var overallMetrics = []Metric{
 		HigherIsBetter: true,
 		CanBePrimary:   true,
 		Placement:      InMainTable,
-		Rule:           GeometricMean(func(t *Trial) (float64, bool) { return t.OpsPerS, true }),
+		Rule:           GeometricMean(func(t *Trial) (float64, bool) { return t.OpsPerS, t.HasThroughput() }),
 	},
 	{
 		// Unlike ops/s, this is comparable across value sizes.
@@ -59,7 +59,7 @@ var overallMetrics = []Metric{
 		Unit:           UnitBytesPerSecond,
 		HigherIsBetter: true,
 		CanBePrimary:   true,
-		Rule:           GeometricMean(func(t *Trial) (float64, bool) { return t.BytesPerS, true }),
+		Rule:           GeometricMean(func(t *Trial) (float64, bool) { return t.BytesPerS, t.HasThroughput() }),
 	},
 	percentileMetric("p50", "median latency", 0.5, InMainTable),
 	percentileMetric("p90", "90th percentile latency", 0.9, InDetails),

@@ -38,11 +38,12 @@ type LoadResult struct {
 	AckedKeys int `json:"acked_keys"`
 
 	// OpsPerS is the throughput in acknowledged operations per second. It is about Operations
-	// divided by WindowS, unless the trial has ShortSlices; see "Accounting" in package load.
-	OpsPerS float64 `json:"ops_per_s"`
+	// divided by WindowS, unless the trial has ShortSlices; see "Accounting" in package load. It is
+	// 0 if it is unknown, because operations have outlasted the window.
+	OpsPerS float64 `json:"ops_per_s,omitempty"`
 	// BytesPerS is the throughput in bytes of acknowledged values per second, prorated like
 	// OpsPerS.
-	BytesPerS float64 `json:"bytes_per_s"`
+	BytesPerS float64 `json:"bytes_per_s,omitempty"`
 	// EdgeOperations is what prorating adds to the operations of each type and of AllOperations,
 	// with each class prorated on its own. It determines the shares of the types in OpsPerS.
 	EdgeOperations map[string]float64 `json:"edge_operations,omitempty"`
@@ -102,6 +103,9 @@ func NewLoadResult(measured *load.Measurement) LoadResult {
 	}
 	return r
 }
+
+// HasThroughput reports whether OpsPerS and BytesPerS are known.
+func (r *LoadResult) HasThroughput() bool { return r.OpsPerS > 0 }
 
 // Failed returns the number of operations that returned an error or never finished.
 func (r *LoadResult) Failed() uint64 { return r.Errors + r.Unfinished }

@@ -37,7 +37,7 @@ func operationThroughput(op operationType) Metric {
 		HigherIsBetter: true,
 		Rule: Rule{Kind: KindSumOverSum, ShareOf: MetricThroughput, Sample: func(t *Trial) (Sample, bool) {
 			all := float64(t.Operations) + t.EdgeOperations[AllOperations]
-			if all <= 0 {
+			if all <= 0 || !t.HasThroughput() {
 				return Sample{}, false
 			}
 			// A type that did not occur in a trial has a share of 0.

@@ -9,12 +9,12 @@ import (
 
 // operationsDone returns the operations that were done between the two edges of the window, at
 // which the usage is read. That includes parts of those that cross an edge. Short slices replace
-// OpsPerS, but no operation crosses the edge of a slice.
+// OpsPerS, but no operation crosses the edge of a slice. It returns 0 if the throughput is unknown.
 func (t *Trial) operationsDone() float64 {
-	if done := t.OpsPerS * t.WindowS; done > 0 && t.ShortSlices == nil {
-		return done
+	if t.ShortSlices != nil {
+		return float64(max(t.Operations, 1))
 	}
-	return float64(max(t.Operations, 1))
+	return t.OpsPerS * t.WindowS
 }
 
 // counterPerOp returns the rule for one of Trial.Counters per operation. A trial that lacks the
@@ -42,7 +42,7 @@ func writesAndFsyncs(t *Trial) (writes, fsyncs float64) {
 func leaderCPUPerOp(t *Trial) (float64, bool) {
 	for name, p := range t.Processes {
 		if t.isLeader(name) {
-			return p.CPUS * 1e9 / t.operationsDone(), true
+			return p.CPUS * 1e9 / t.operationsDone(), t.HasThroughput()
 		}
 	}
 	return 0, false
@@ -60,7 +60,7 @@ func leaderCPUPerMB(t *Trial) (float64, bool) {
 // cpuPerOp returns the CPU time of all processes per operation in nanoseconds.
 func cpuPerOp(t *Trial) (float64, bool) {
 	seconds, ok := t.CPUSeconds()
-	return seconds * 1e9 / t.operationsDone(), ok
+	return seconds * 1e9 / t.operationsDone(), ok && t.HasThroughput()
 }
 
 // CPUSeconds returns the CPU time of the servers and the load generator, and whether all of it is known.

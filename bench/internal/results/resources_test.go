@@ -69,7 +69,7 @@ func TestResourceMetrics(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			trial := &Trial{
-				LoadResult: LoadResult{Operations: 100},
+				LoadResult: LoadResult{Operations: 100, OpsPerS: 100, WindowS: 1},
 				NodeResult: NodeResult{Counters: tt.counters, Processes: tt.processes},
 			}
 			got := map[string]float64{}

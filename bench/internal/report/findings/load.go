@@ -151,7 +151,11 @@ func (m measurement) stats(r *report.Report) doc.Stats {
 
 func (m measurement) throughput() string {
 	rate := func(metric string) string { return phrase.Metric(metric, m.Metrics[metric]) }
-	return fmt.Sprintf("%s, %s (%s in %s, %s)", rate(results.MetricThroughput), rate(results.MetricBytesPerSecond),
+	rates := "unknown"
+	if _, ok := m.Stated(results.MetricThroughput); ok {
+		rates = rate(results.MetricThroughput) + ", " + rate(results.MetricBytesPerSecond)
+	}
+	return fmt.Sprintf("%s (%s in %s, %s)", rates,
 		count(m.Samples, "request"), humanize.Seconds(m.seconds+m.backlogSeconds()), count(m.Errors, "error"))
 }
 

@@ -49,7 +49,8 @@ func loadLines(r *report.Report, setting string) []loadLine {
 	var lines []loadLine
 	for _, v := range report.WorkingVariants(r) {
 		p99 := v.Metrics[results.MetricP99].Center
-		if load(v) <= 0 || p99 <= 0 || results.IsFailedLatency(results.MetricP99, p99) {
+		_, hasThroughput := v.Stated(results.MetricThroughput)
+		if load(v) <= 0 || !hasThroughput || p99 <= 0 || results.IsFailedLatency(results.MetricP99, p99) {
 			continue
 		}
 		settings := v.Variant.Key(others...)

@@ -196,6 +196,8 @@ func formatTrialValue(t *results.Trial, metric *results.Metric) string {
 func describeEffect(t *results.Trial, metric *results.Metric, downtime string) string {
 	var effect string
 	switch {
+	case trialEstimate(t, metric).Center <= 0 && !t.HasThroughput():
+		effect = humanize.Plural(int(t.Operations), "request") + " succeeded in the whole trial"
 	case trialEstimate(t, metric).Center <= 0:
 		effect = "throughput averaged " + humanize.Count(t.OpsPerS) + " ops/s over the whole trial"
 	case metric.Key == results.MetricDowntime:

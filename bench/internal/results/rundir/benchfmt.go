@@ -107,7 +107,9 @@ func writeBenchfmtLine(b *strings.Builder, run *results.Run, v *results.Variant,
 		b.WriteString("# the simulated CPU is the limit, so the throughput is at most:\n")
 	}
 	fmt.Fprintf(b, "%s %d", benchmarkName(run, v), t.Operations)
-	writeValue(1e9/t.OpsPerS, "ns/op")
+	if t.HasThroughput() {
+		writeValue(1e9/t.OpsPerS, "ns/op")
+	}
 	for _, m := range results.Metrics {
 		value, known := m.Value(t)
 		switch {

@@ -32,6 +32,7 @@ const (
 	Unfinished         Kind = "unfinished"
 	ClampedLatency     Kind = "clamped-latency"
 	ShortWindow        Kind = "short-window"
+	NoThroughput       Kind = "no-throughput"
 	BudgetSpent        Kind = "budget-spent"
 	InaccurateLatency  Kind = "inaccurate-latency"
 	FollowerStalled    Kind = "follower-stalled"
@@ -163,6 +164,11 @@ var wordings = []wording{
 	},
 	{kind: NodeNotCompared, fact: "node {{.node}} was not compared with the other replicas: it {{.example}}"},
 	{kind: NothingToCompare, fact: "the replicas were not compared, because {{.reason}}"},
+	{
+		kind:   NoThroughput,
+		fact:   "the window is shorter than one operation, so its throughput is unknown",
+		remedy: "use a longer --duration",
+	},
 	{
 		kind: ShortWindow,
 		fact: "the window is {{with .pause}}too short for think-time={{.}}" +

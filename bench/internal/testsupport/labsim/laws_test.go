@@ -24,6 +24,7 @@ import (
 	"raftlab/bench/internal/results/rundir"
 	"raftlab/bench/internal/results/warning"
 	"raftlab/bench/raftbench"
+	"raftlab/internal/xslices"
 )
 
 // The laws. A failure prints its command line. First decide whether the law or the lab is wrong, and never
@@ -242,11 +243,6 @@ func (c *lawChecker) checkCapacity(metrics map[string]float64, trials ...*result
 		var tolerance float64
 		for _, trial := range trials {
 			tolerance = max(tolerance, rest/trial.WindowS)
-			// Prorating assumes a steady queue, which a window shorter than one operation cannot show
-			// (an open problem). The bytes were still carried while their operations were in flight.
-			if slowest(trial) > trial.WindowS {
-				tolerance = max(tolerance, 2*slowest(trial)/trial.WindowS)
-			}
 		}
 		c.within(law, bytesPerS, 0, bandwidth*(1+tolerance))
 	}
@@ -264,7 +260,7 @@ func (c *lawChecker) checkCapacity(metrics map[string]float64, trials ...*result
 // checkLittle holds that throughput × (mean latency + think time) is the number of clients, in a
 // closed loop without events or errors. resolution is the relative error of meanNs.
 func (c *lawChecker) checkLittle(opsPerS, meanNs, resolution float64, trials ...*results.Trial) {
-	if !c.isHealthyClosedLoop(trials) {
+	if !c.isHealthyClosedLoop(trials) || !xslices.All(trials, (*results.Trial).HasThroughput) {
 		return
 	}
 	cycle := meanNs/1e9 + c.thinkTime.Seconds()

@@ -88,6 +88,23 @@ func TestGateWithAShortWindow(t *testing.T) {
 	}
 }
 
+// The gets complete, but each put takes longer than the window. No output may have a rate, or a cost per
+// operation, which rests on the same count.
+func TestWindowShorterThanAPutHasNoRates(t *testing.T) {
+	truth := groundTruth{Throughput: 500, PutDelay: map[string]time.Duration{"build=old": 2 * time.Second}}
+	const load = "--op mixed --read-ratio 0.99 --keys 32 --clients 64 --warmup 500ms -d 500ms --slices off "
+	for _, args := range []string{"--set build=old", "--vary build=old,new --repetitions 4"} {
+		o := runCommand(t, truth, 1, load+args)
+		assert.Contains(t, o.report(), "the window is shorter than one operation, so its throughput is unknown")
+		assert.NotRegexp(t, `=> (Use|Keep)| 0 (ops|MB)/s`, o.report())
+		metrics := o.results[0].Variants[0].Metrics
+		assert.Contains(t, metrics, "get-"+results.MetricP50, args)
+		for key := range metrics {
+			assert.NotRegexp(t, `/(s|op|MB)$`, key, args)
+		}
+	}
+}
+
 // The store stalls from its start, or only for the length of the window.
 func TestStallIsNotAShortWindow(t *testing.T) {
 	for flags, truth := range map[string]groundTruth{
