@@ -91,9 +91,6 @@ type proration struct {
 	addsOvertaken bool
 }
 
-// settlingRounds is how often a rate and the work done at an edge are computed from each other.
-const settlingRounds = 8
-
 // workAt returns the work of the operations that cross an edge, and how much of it a target that
 // works at a steady rate must have done by then, or they could not have completed so soon after it.
 func (p *proration) workAt(edge time.Duration, perSecond float64) (total, done float64) {
@@ -112,14 +109,13 @@ func (p *proration) workAt(edge time.Duration, perSecond float64) (total, done f
 }
 
 // openLoop returns the work that the warm-up has left to a target that then did it and the counted
-// work within elapsed.
+// work within elapsed. That work and the target's rate depend on each other.
 func (p *proration) openLoop(elapsed time.Duration) float64 {
-	left := 0.0
-	for range settlingRounds {
-		total, done := p.workAt(p.window.start, (p.counted+left)/elapsed.Seconds())
-		left = total - done
-	}
-	return left
+	total, _ := p.workAt(p.window.start, 0)
+	return largestThatHolds(0, total, func(left float64) bool {
+		_, done := p.workAt(p.window.start, (p.counted+left)/elapsed.Seconds())
+		return left <= total-done
+	})
 }
 
 // closedLoop returns what it adds to the counted work if each crossing counts by the share of its
@@ -143,10 +139,16 @@ func (p *proration) closedLoop() float64 {
 		_, after := p.workAt(w.end, rate)
 		return credit <= after-before
 	}
-	if holds(correction) {
-		return correction
+	return largestThatHolds(-p.counted, correction, holds)
+}
+
+// largestThatHolds returns the largest value from low to high for which a condition holds, which it must do
+// for all smaller ones.
+func largestThatHolds(low, high float64, holds func(float64) bool) float64 {
+	const bisections = 40 // they narrow the range to a trillionth
+	if holds(high) {
+		return high
 	}
-	low, high := -p.counted, correction
 	for range bisections {
 		if middle := (low + high) / 2; holds(middle) {
 			low = middle
@@ -156,6 +158,3 @@ func (p *proration) closedLoop() float64 {
 	}
 	return low
 }
-
-// bisections narrows a range of credits to a trillionth of the counted work.
-const bisections = 40

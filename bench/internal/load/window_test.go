@@ -255,6 +255,21 @@ func TestBytesDoNotExceedTheLink(t *testing.T) {
 	}
 }
 
+// The link spends nine tenths of the window and the drain on what the warm-up has left.
+func TestBacklogOfTheWarmupDoesNotLowerThroughput(t *testing.T) {
+	c := testPlan()
+	c.Clients = 100
+	c.ValueSize = 100_000
+	c.Rate = 100
+	c.Arrivals = Even
+	c.Warmup = time.Second
+	c.Duration = 100 * time.Millisecond
+	c.DrainTimeout = time.Minute
+	r := runInFakeTime(t, c, thinLink(false))
+	assert.InEpsilon(t, 10, r.OpsPerSecond(), 0.01)
+	assert.InEpsilon(t, 1e6, r.BytesPerSecond(), 0.01)
+}
+
 // While small values overtake, a large one gets less than the link. That must not pass for more
 // work at the start of a window that holds two of them.
 func TestOvertakingDoesNotDistortBytes(t *testing.T) {
