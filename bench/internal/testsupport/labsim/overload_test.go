@@ -254,6 +254,12 @@ func TestUnsentOperationsAreNeverSustained(t *testing.T) {
 	assert.NotRegexp(t, "failed|overloaded", o.report())
 }
 
+func TestInconclusiveVariantIsNamed(t *testing.T) {
+	o, _ := runSimulation(t, "--seed 1 --keys 1 --link-delay 1ms --link-bandwidth 64kB/s,64MB/s --value-size 64KiB "+
+		"-c 1 --rate 5 --arrivals even -d 1s --warmup 0 --repetitions 1")
+	assert.Contains(t, o.report(), "! link-bandwidth=64KB/s: the window is too short to tell whether rate=5")
+}
+
 func TestOverloadAfterAnEventExitsWith1(t *testing.T) {
 	o, _ := runSimulation(t, "--seed 1 --keys 10 --link-delay 1ms --link-bandwidth 100kB/s --link-bandwidth@2 1MB/s "+
 		"--value-size 1KiB --rate 200 -d 4s --metric downtime --events", "kill 2 at 1s")
