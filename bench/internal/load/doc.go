@@ -89,8 +89,8 @@
 // that queue meanwhile take time to drain. Within Plan.WarmupRange, the warm-up of both kinds of
 // loop therefore lasts at least 3 times the lowest latency of each type of operation. If there has
 // been a standing queue, it lasts 12 times that, and until the throughput has stopped rising and
-// the highest latency has stopped falling. Overload does neither, so it does not prolong the
-// warm-up. Measurement.Shortfall says if the target was still speeding up at the end of the range.
+// the highest latency has stopped falling. Overload does neither, so it prolongs the warm-up no
+// further. Measurement.Shortfall says if the target was still speeding up at the end of the range.
 //
 // # Counted lengths
 //
