@@ -121,7 +121,7 @@ func plotSaturation(r *report.Report, setting string, allLines []loadLine, laten
 	}
 	c.AddCaption(fmt.Sprintf("%s. Labels give %s.", phrase.Capitalize(describeLoop(variants...)), meaning))
 	if slices.ContainsFunc(variants, func(v *answer.VariantSummary) bool { return v.MissesRate() }) {
-		c.AddCaption("Hollow markers did not keep up with their rate: their latency is at least the one shown.")
+		c.AddCaption("Loads with a hollow marker missed their rate: their latency is at least the one shown.")
 	}
 	c.AddCaption(ErrorBarCaption(all))
 	if omitted := len(allLines) - len(lines); omitted > 0 {
