@@ -60,7 +60,7 @@
 // The queue may be in front of the clients or in the target. It must have existed for a quarter of the window,
 // and its delay must have grown by 2% of the window, clamped to between 100 ms and 1 s. A burst of arrivals
 // can do that too, so the target must also have taken that much longer for these operations than their rate
-// allows.
+// allows. If it has served too few to show a trend, it is enough that most of the window's were left unsent.
 //
 // Otherwise the rate is sustained if the target has achieved it, within 5%: the delay has grown by no more than
 // that share of the window, and in some part of the window, the target has served every class at its full rate.

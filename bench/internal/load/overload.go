@@ -103,6 +103,11 @@ func (s *delaySeries) showsOverload(load *nominalLoad, window time.Duration) boo
 	})
 }
 
+// canShowTrend reports whether any class has enough points for a queue, besides the one that precedes it.
+func (s *delaySeries) canShowTrend() bool {
+	return slices.ContainsFunc(AllClasses, func(class Class) bool { return len(s.points(class)) > minQueuePoints })
+}
+
 // delayPoint holds the means of a bucket, in seconds.
 type delayPoint struct {
 	bucket        int

@@ -10,7 +10,7 @@ const rateTolerance = 1.05
 // judgeRate sets Overloaded and Inconclusive in the finished measurement of an open loop.
 func (s *delaySeries) judgeRate(r *Measurement) {
 	load := newNominalLoad(&r.Plan.Config)
-	r.Overloaded = s.showsOverload(load, r.Window())
+	r.Overloaded = s.showsOverload(load, r.Window()) || r.Backlog > r.Operations && !s.canShowTrend()
 	isSustained := r.Backlog+r.Unfinished == 0 && s.showsSustained(load, r.Window())
 	r.Inconclusive = !r.Overloaded && !isSustained
 }

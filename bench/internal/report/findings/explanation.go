@@ -63,6 +63,10 @@ func OfExplanation(r *report.Report) report.Findings {
 	case result.Baseline == r.Run.Design.Groups[0].Baseline && result.Confidence > 0:
 		text, t = concludeExplanation(r, result), changesTable(r, result)
 		remarks = []string{offerTimeout(r, result), describeCPU(r), advice.ExplainSnapshots(r, *result)}
+		if baseline := &r.Summary.Variants[0]; baseline.OutOfClients {
+			remarks = append([]string{text}, remarks...)
+			text = phrase.RateLimit(baseline) + ": " + phrase.AchievedRate(baseline) + "."
+		}
 	default: // the usual words say why nothing can be ranked
 		return f
 	}

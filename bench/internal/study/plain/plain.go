@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/analysis"
@@ -37,7 +38,15 @@ func (s Study) Outcome(r *report.Report) error {
 	if trials := r.Run.Trials; len(trials) == 1 && trials[0].Operations > 0 && r.Summary.Variants[0].Failed {
 		return errors.New("the load failed")
 	}
-	return cmp.Or(s.Study.Outcome(r), compare.CheckRates(r))
+	return cmp.Or(s.Study.Outcome(r), compare.CheckRates(r), checkAllSent(r.Run))
+}
+
+// checkAllSent returns an error if the load has left operations unsent, and has no events that explain it.
+func checkAllSent(run *results.Run) error {
+	if slices.ContainsFunc(run.Trials, func(t results.Trial) bool { return t.Backlog > 0 && len(t.Events) == 0 }) {
+		return errors.New("the load ended with unsent operations; use a lower --rate")
+	}
+	return nil
 }
 
 // Schedule implements [study.Study].

@@ -235,7 +235,8 @@ func TestLackOfClientsIsNoOverloadOfTheCluster(t *testing.T) {
 		"--link-delay 50ms -c 8 --rate 20,100 -d 2s": {
 			report: `The load is out of clients at 100 ops/s\. The highest sustained rate was 20 ops/s`,
 		},
-		"--link-delay 50ms -c 8,64 --rate 100 -d 2s --repetitions 1": {report: `clients=8 is out of clients`},
+		"--link-delay 50ms -c 2 --rate 40 -d 1s --repetitions 4 --explain": {report: `=> The load is out of clients`},
+		"--link-delay 50ms -c 8,64 --rate 100 -d 2s --repetitions 1":       {report: `clients=8 is out of clients`},
 	} {
 		o, _ := runSimulation(t, "--seed 1 --keys 1 "+flags)
 		assert.Regexp(t, tt.report, o.report())
@@ -252,6 +253,16 @@ func TestUnsentOperationsAreNeverSustained(t *testing.T) {
 	assert.Regexp(t, "too short to tell whether rate=5 can be sustained.* unsent operations", o.report())
 	assert.Contains(t, o.report(), "at least")
 	assert.NotRegexp(t, "failed|overloaded", o.report())
+	assert.Equal(t, 1, o.code)
+}
+
+// The link carries one operation per second, so the window ends before five have shown a trend.
+func TestDeepOverloadNeedsNoTrend(t *testing.T) {
+	o, run := runSimulation(t, "--seed 1 --keys 1 --link-delay 1ms --link-bandwidth 64kB/s --value-size 64KiB "+
+		"-c 1 --rate 20 --arrivals even -d 1s --warmup 0")
+	require.Less(t, run.Trials[0].Operations, uint64(5))
+	assert.Contains(t, o.report(), "The cluster is overloaded")
+	assert.Equal(t, 1, o.code)
 }
 
 func TestInconclusiveVariantIsNamed(t *testing.T) {
