@@ -171,10 +171,10 @@ func TestLab(t *testing.T) {
 		},
 		{
 			name:   "puts that get slower with the keys",
-			truth:  groundTruth{Throughput: 500, DoublingKeys: 1000},
+			truth:  groundTruth{Throughput: 500, DoublingKeys: 1000, Deterministic: true},
 			args:   "quick --set op=put --set clients=4 --set keys=2000",
 			kind:   answer.SingleVariant,
-			advice: "Throughput 1[67]. ops/s",
+			advice: "Throughput 16[67] ops/s",
 		},
 		{
 			name:   "keys that take long to write",
