@@ -51,6 +51,15 @@ func TestWindowBeginsInTheSteadyState(t *testing.T) {
 	}
 }
 
+// The target settles between two snapshots, but the window must begin with one to cover whole cycles.
+func TestWarmupEndsOnASetbackAfterSettling(t *testing.T) {
+	c := settlingPlans(500)["counted"]
+	c.Counting.Setbacks = setbacksAt(0.5, 7)
+	r := runInFakeTime(t, c, wideningLink(3*testRoundTrip, 2000))
+	assert.InDelta(t, 7.7, r.Plan.Warmup.Seconds(), 0.5)
+	assert.Nil(t, r.Shortfall)
+}
+
 func TestWarmupEndsIfNothingImproves(t *testing.T) {
 	const ms = time.Millisecond
 	for target, tt := range map[string]struct {
