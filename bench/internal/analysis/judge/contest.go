@@ -26,7 +26,7 @@ type contest struct {
 	nameOf   func(id string) string
 	// comparisons has one entry for each two variants, in either order.
 	comparisons map[pair]answer.Comparison
-	// hiddenCosts is set if the first variant gives up something against the second that their
+	// hiddenCosts is set, in both orders, for two variants that differ in something that their
 	// comparison does not show, such as durability.
 	hiddenCosts map[pair]bool
 	// hasUnknownRival is set if the group has a further variant, which cannot be compared and may
@@ -92,10 +92,10 @@ func (c *contest) survivors() []string {
 	})
 }
 
-// between returns the comparison of two variants, with the first as its numerator. It is zero for
-// a variant and itself.
+// between returns the comparison of two variants, with the first as its numerator. That of a
+// variant with itself shows nothing.
 func (c *contest) between(id, other string) answer.Comparison {
-	if comparison, ok := c.comparisons[pair{id, other}]; ok || id == other {
+	if comparison, ok := c.comparisons[pair{id, other}]; ok {
 		return comparison
 	}
 	comparison := c.comparisons[pair{other, id}]
@@ -213,13 +213,13 @@ func (c *contest) defeat(id string, opponents []string) answer.Judgment {
 }
 
 // tradeOff returns what a variant gains and loses against the first of the candidates that it trades
-// with. It returns nil if any of them differs from it in something that was not measured.
+// with; there must be one. It returns nil if any of them differs from it in something that was not
+// measured.
 func (c *contest) tradeOff(id string, candidates []string) (gain, loss *answer.Comparison) {
-	i := slices.IndexFunc(candidates, func(other string) bool { return c.trades(id, other) })
-	hidesCost := func(other string) bool { return c.hiddenCosts[pair{id, other}] || c.hiddenCosts[pair{other, id}] }
-	if i < 0 || slices.ContainsFunc(candidates, hidesCost) {
+	if slices.ContainsFunc(candidates, func(other string) bool { return c.hiddenCosts[pair{id, other}] }) {
 		return nil, nil
 	}
+	i := slices.IndexFunc(candidates, func(other string) bool { return c.trades(id, other) })
 	comparison := c.between(id, candidates[i])
 	reverse := c.between(candidates[i], id)
 	// A side that has no clear loss is behind in the primary metric; see gains.
