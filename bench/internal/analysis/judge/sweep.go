@@ -21,7 +21,7 @@ func (j *judge) findSaturation(r *answer.Result) {
 		}
 	}
 	mayGain := func(c answer.Comparison) bool {
-		return c.Ratio.HasInterval() && !c.Ratio.Significant() && c.MaxPossibleGain() > stats.EquivalenceMargin
+		return c.Ratio.HasInterval() && c.MaxPossibleGain() > stats.EquivalenceMargin
 	}
 
 	r.Best = point.Baseline
