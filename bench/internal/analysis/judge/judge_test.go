@@ -11,10 +11,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/analysis/answer"
+	"raftlab/bench/internal/experiment/design"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/warning"
 	"raftlab/bench/internal/testsupport/runtest"
 	"raftlab/internal/testutil"
+	"raftlab/kv/setting"
 )
 
 // describeAdvice returns the kind of a run's first result, followed by each variant that it judges.
@@ -44,6 +46,28 @@ func equalPair() *results.Run {
 	return runtest.Comparison(runtest.Throughputs{"a=1": runtest.Quiet, "a=2": runtest.Quiet})
 }
 
+// withErrors makes 3% of a variant's operations fail.
+func withErrors(id string, run *results.Run) *results.Run {
+	return runtest.EditTrials(run, id, func(t *results.Trial) { t.Errors = t.Operations / 30 })
+}
+
+// withDoubt gives a variant a warning that invalidates its comparisons, unless it clearly loses them.
+func withDoubt(id string, run *results.Run) *results.Run {
+	return runtest.EditTrials(run, id, func(t *results.Trial) { t.Warnings.Add(warning.FollowerBehind.New()) })
+}
+
+// withFailure makes all trials of a variant fail.
+func withFailure(id string, run *results.Run) *results.Run {
+	return runtest.FailVariant(run, id, "broken")
+}
+
+// withChange turns a run into one of --explain, in which a variant changes a setting with the given role.
+func withChange(id string, role setting.Role, run *results.Run) *results.Run {
+	run.Experiment.Explanation = &results.Explanation{}
+	run.Variant(id).Change = &results.Change{Role: role}
+	return run
+}
+
 // withSmallLatencies gives the small requests of each variant the given latency in milliseconds.
 func withSmallLatencies(run *results.Run, ms ...int64) *results.Run {
 	for i := range run.Variants {
@@ -60,12 +84,6 @@ func withSmallLatencies(run *results.Run, ms ...int64) *results.Run {
 func TestAdvice(t *testing.T) {
 	type speeds = runtest.Throughputs
 	of := runtest.Comparison
-	withErrors := func(id string, run *results.Run) *results.Run {
-		return runtest.EditTrials(run, id, func(t *results.Trial) { t.Errors = t.Operations / 30 })
-	}
-	withDoubt := func(id string, run *results.Run) *results.Run {
-		return runtest.EditTrials(run, id, func(t *results.Trial) { t.Warnings.Add(warning.FollowerBehind.New()) })
-	}
 	for name, tt := range map[string]struct {
 		run  *results.Run
 		want string
@@ -111,6 +129,20 @@ func TestAdvice(t *testing.T) {
 				of(speeds{"a=1": times(1), "a=2": {960, 890, 960, 890, 960, 890}})),
 			want: "keep: a=1 good, a=2 imprecise",
 		},
+		"the baseline is not left for a gain that may be none": {
+			run:  of(speeds{"a=1": times(1), "a=2": runtest.Scaled(1.1, runtest.MayGain)}),
+			want: "inconclusive: a=1 imprecise, a=2 imprecise",
+		},
+		"no loser among variants that may all equal the baseline": {
+			run: of(speeds{
+				"a=1": times(1), "a=2": runtest.Scaled(1.07, runtest.MayGain), "a=3": runtest.Scaled(0.93, runtest.MayGain),
+			}),
+			want: "inconclusive: a=1 imprecise, a=2 imprecise, a=3 imprecise",
+		},
+		"a baseline with few trials does not protect a loser": {
+			run:  of(speeds{"a=1": times(1)[:2], "a=2": times(2), "a=3": times(3)}),
+			want: "avoid: a=2 avoid, a=1 too-few-repetitions, a=3 rival-unknown",
+		},
 		"the fewest changes come first": {
 			run:  of(speeds{"a=1/b=1": times(1), "a=2/b=0": times(2.01), "a=2/b=1": times(2)}),
 			want: "use: a=2/b=1 good, a=2/b=0 good, a=1/b=1 avoid",
@@ -139,6 +171,33 @@ func TestAdvice(t *testing.T) {
 			run:  withErrors("v01", of(speeds{"a=1": times(2), "a=2": times(1)})),
 			want: "use: a=2 good, a=1 failed",
 		},
+		"errors that only better hardware avoids": {
+			run: withErrors("v01",
+				withChange("v02", setting.RoleHardware, of(speeds{"a=1": times(1), "disk-delay=1ms": times(1)}))),
+			want: "keep: a=1 good, disk-delay=1ms not-a-setting",
+		},
+		"errors that only another guarantee avoids": {
+			run: withErrors("v01", withErrors("v03",
+				of(speeds{"a=1/tls=off": times(1), "a=1/tls=on": times(1), "a=2/tls=off": times(1)}))),
+			want: "trade-off: a=1/tls=off trade-off, a=1/tls=on trade-off, a=2/tls=off trade-off",
+		},
+		"errors of variants that are no alternatives": {
+			run:  runtest.Plan(withErrors("v01", equalPair()), design.Question{IsDescriptive: true}),
+			want: "described:",
+		},
+		"only better hardware handles the load": {
+			run: withFailure("v01",
+				withChange("v02", setting.RoleHardware, of(speeds{"a=1": times(1), "disk-delay=1ms": times(1)}))),
+			want: "inconclusive: disk-delay=1ms not-a-setting, a=1 failed",
+		},
+		"hardware that only the winner depends on": {
+			run:  of(speeds{"a=1": times(1), "a=2/disk-delay=1ms": times(2)}),
+			want: "use: a=2/disk-delay=1ms good, a=1 avoid",
+		},
+		"hardware that only the loser depends on": {
+			run:  of(speeds{"a=1": times(2), "a=2/disk-delay=1ms": times(1)}),
+			want: "keep: a=1 good, a=2/disk-delay=1ms avoid",
+		},
 		"guarantees": {
 			run:  of(speeds{"storage=memory": times(2), "storage=wal": times(1)}),
 			want: "trade-off: storage=memory trade-off, storage=wal trade-off",
@@ -150,6 +209,10 @@ func TestAdvice(t *testing.T) {
 		"guarantees beside a baseline that loses": {
 			run:  of(speeds{"a=1/tls=off": times(1), "a=2/tls=off": times(3), "a=2/tls=on": times(2)}),
 			want: "trade-off: a=1/tls=off avoid, a=2/tls=off trade-off, a=2/tls=on trade-off",
+		},
+		"a rival with few trials may end a trade-off": {
+			run:  withSmallLatencies(of(speeds{"a=1": times(1), "a=2": times(2), "a=3": times(2)[:2]}), 1, 10, 1),
+			want: "inconclusive: a=1 trade-off, a=2 trade-off, a=3 too-few-repetitions",
 		},
 		"small requests pay for the gain": {
 			run:  withSmallLatencies(of(speeds{"a=1": times(1), "a=2": times(2)}), 1, 10),
@@ -166,6 +229,11 @@ func TestAdvice(t *testing.T) {
 		"a smaller gain at no cost": {
 			run:  withSmallLatencies(of(speeds{"a=1": times(1), "a=2": times(1.3), "a=3": times(1.7)}), 1, 1, 10),
 			want: "use: a=2 good, a=1 avoid, a=3 trade-off",
+		},
+		"a cost against other hardware does not count": {
+			run: withFailure("v01", withChange("v02", setting.RoleHardware, withSmallLatencies(
+				of(speeds{"a=1": times(1), "disk-delay=1ms": times(1), "x=2": times(2)}), 1, 1, 10))),
+			want: "use: x=2 good, disk-delay=1ms not-a-setting, a=1 failed",
 		},
 		"loads are no alternatives": {
 			run:  runtest.TwoLoads(times(1), times(2)),
@@ -188,6 +256,17 @@ func TestDefeat(t *testing.T) {
 
 	result = runtest.FirstResult(withSmallLatencies(equalPair(), 1, 10))
 	assert.Equal(t, "small-mean-latency-ns", result.With(answer.Avoid)[0].Defeat.Metric)
+}
+
+func TestDefeatNamesAWinnerInsteadOfABeatenBaseline(t *testing.T) {
+	run := runtest.Comparison(runtest.Throughputs{"a=1": times(1), "a=2": times(4), "a=3": times(0.5)})
+	assert.Equal(t, "v02", runtest.FirstResult(run).Row("v03").Defeat.Baseline)
+}
+
+// A measured gain and loss would hide that the choice also changes a guarantee.
+func TestTradeOffWithAGuaranteeHasNoGainAndLoss(t *testing.T) {
+	run := runtest.Comparison(runtest.Throughputs{"storage=memory": times(2), "storage=wal": times(1)})
+	assert.Nil(t, runtest.FirstResult(run).MainTradeOff())
 }
 
 // The data choose which two of four variants are compared, so the interval must hold for all six pairs.

@@ -33,6 +33,15 @@ func underLoads(loads ...[]float64) *results.Run {
 	return runtest.Planned(run)
 }
 
+// describeCombined returns the kind of a combined result, followed by the advice on each choice or its reason.
+func describeCombined(combined *answer.Result) string {
+	parts := []string{string(combined.Kind) + ":"}
+	for _, row := range combined.Rows {
+		parts = append(parts, cmp.Or(string(row.Reason), string(row.Advice)))
+	}
+	return strings.Join(parts, " ")
+}
+
 func TestCombine(t *testing.T) {
 	for name, tt := range map[string]struct {
 		loads      [][]float64
@@ -58,6 +67,10 @@ func TestCombine(t *testing.T) {
 			loads: [][]float64{{1, 2, 2}, {1, 0.5, 1}},
 			want:  "use: avoid avoid use", pair: "clients=1/conns=3 against clients=1/conns=1",
 		},
+		"a loser under every load, although the winners differ": {
+			loads: [][]float64{{1, 3, 0.5}, {1, 0.5, 2}},
+			want:  "trade-off: avoid trade-off trade-off", pair: "clients=1/conns=2 against clients=1/conns=1",
+		},
 		"a variant that one load lacks": {
 			loads: [][]float64{{1, 0.5, 1}, {1, 0.4}},
 			want:  "keep: use avoid not-every-load", pair: "clients=2/conns=2 against clients=2/conns=1",
@@ -66,13 +79,68 @@ func TestCombine(t *testing.T) {
 		run := underLoads(tt.loads...)
 		combined := judge.Combine(run, runtest.Decide(run).Results)
 		require.NotNil(t, combined, name)
-		got := []string{string(combined.Kind) + ":"}
-		for _, row := range combined.Rows {
-			got = append(got, cmp.Or(string(row.Reason), string(row.Advice)))
-		}
-		assert.Equal(t, tt.want, strings.Join(got, " "), name)
+		assert.Equal(t, tt.want, describeCombined(combined), name)
 		assert.Equal(t, tt.pair, describePair(run, combined), name)
 		assert.Equal(t, len(tt.loads), combined.Loads, name)
+	}
+}
+
+// The baseline and conns=2 each win under one load. They are to be avoided only if conns=3, which wins under the
+// first load, is known to do as well under the second, where conns=2 loses.
+func TestWhatEndsATradeOffBetweenLoads(t *testing.T) {
+	const third = "v06" // conns=3 under the second load
+	withThird := func() *results.Run { return underLoads([]float64{1, 2, 2}, []float64{1, 0.5, 1}) }
+	withTrials := func(repetitions int, run *results.Run) *results.Run {
+		run.Trials = slices.DeleteFunc(run.Trials, func(t results.Trial) bool {
+			return t.Variant == third && t.Repetition > repetitions
+		})
+		return run
+	}
+	for name, tt := range map[string]struct {
+		run  *results.Run
+		want string
+	}{
+		"a third that does as well": {run: withThird(), want: "use: avoid avoid use"},
+		"not one that the load lacks": {
+			run:  underLoads([]float64{1, 2, 2}, []float64{1, 0.5}),
+			want: "trade-off: trade-off trade-off not-every-load",
+		},
+		"not one that fails":     {run: withFailure(third, withThird()), want: "trade-off: trade-off trade-off failed"},
+		"not one without trials": {run: withTrials(0, withThird()), want: "trade-off: trade-off trade-off unmeasured"},
+		// The baseline loses only under the first load, where conns=3 can be compared.
+		"not one with few trials": {run: withTrials(2, withThird()), want: "avoid: avoid trade-off too-few-repetitions"},
+		"not one with a warning":  {run: withDoubt(third, withThird()), want: "avoid: avoid trade-off not-comparable"},
+	} {
+		assert.Equal(t, tt.want, describeCombined(runtest.Decide(tt.run).Combined), name)
+	}
+}
+
+// conns=2 loses under the second load, but under the first it buys throughput with a longer tail.
+func TestATradeOffUnderOneLoadRemainsAChoice(t *testing.T) {
+	run := runtest.WithTails(underLoads([]float64{1, 2}, []float64{1, 0.5}), times(1), times(5), times(1), times(1))
+	runtest.Plan(run, design.Question{})
+	assert.Equal(t, "trade-off: trade-off trade-off", describeCombined(runtest.Decide(run).Combined))
+}
+
+func TestTradeOffBetweenLoadsHasBothSidesOrNone(t *testing.T) {
+	for name, loads := range map[string][][]float64{
+		"conns=2 never loses to the baseline": {{1, 2, 4}, {1, 4, 2}},
+		"conns=2 never beats the baseline":    {{1, 0.5, 2}, {1, 1, 0.5}},
+	} {
+		row := runtest.Decide(underLoads(loads...)).Combined.Row("v02")
+		require.Equal(t, answer.ReasonTradeOff, row.Reason, name)
+		assert.Nil(t, row.Gain, name)
+		assert.Nil(t, row.Loss, name)
+	}
+}
+
+func TestLoadsWithoutAdviceAreIgnored(t *testing.T) {
+	unexercised := withCounter("conns", underLoads([]float64{1, 2}, []float64{1, 1}), "v01")
+	for name, run := range map[string]*results.Run{
+		"a load with one variant":                   underLoads([]float64{1, 2}, []float64{1}),
+		"a load that does not exercise the setting": unexercised,
+	} {
+		assert.Equal(t, "use: avoid use", describeCombined(runtest.Decide(run).Combined), name)
 	}
 }
 

@@ -1,6 +1,7 @@
 package judge_test
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -25,9 +26,9 @@ func TestDecidingPair(t *testing.T) {
 	type speeds = runtest.Throughputs
 	of := runtest.Comparison
 	threeValues := func() *results.Run { return of(speeds{"a=1": times(1), "a=2": times(2), "a=3": times(9)}) }
-	fasterDisk := of(speeds{"a=1": times(1), "a=2": times(0.1), "disk-delay=1ms": times(1.5)})
-	fasterDisk.Experiment.Explanation = &results.Explanation{}
-	fasterDisk.Variants[2].Change = &results.Change{Role: setting.RoleHardware}
+	besideALoser := func(role setting.Role, change string, speedup float64) *results.Run {
+		return withChange("v03", role, of(speeds{"a=1": times(1), "a=2": times(0.1), change: times(speedup)}))
+	}
 
 	for name, tt := range map[string]struct {
 		run  *results.Run
@@ -70,8 +71,31 @@ func TestDecidingPair(t *testing.T) {
 		},
 		"a baseline that fails": {run: runtest.FailVariant(threeValues(), "v01", "broken"), want: "a=3 against a=2"},
 		"a rival that fails":    {run: runtest.FailVariant(equalPair(), "v02", "broken"), want: "a=2 against a=1"},
-		"better hardware":       {run: fasterDisk, want: "disk-delay=1ms against a=1"},
 		"one trial":             {run: of(speeds{"a=1": {1000}, "a=2": {1670}}), want: "a=2 against a=1"},
+		"better hardware": {
+			run: besideALoser(setting.RoleHardware, "disk-delay=1ms", 1.5), want: "disk-delay=1ms against a=1",
+		},
+		"no hardware that gains nothing": {
+			run: besideALoser(setting.RoleHardware, "disk-delay=1ms", 1), want: "a=2 against a=1",
+		},
+		"a better load":              {run: besideALoser(setting.RoleLoad, "clients=8", 1.5), want: "clients=8 against a=1"},
+		"no load that gains nothing": {run: besideALoser(setting.RoleLoad, "clients=8", 1), want: "a=2 against a=1"},
+		"no design, which a user cannot change": {
+			run: besideALoser(setting.RoleDesign, "raft-loop=async", 1.5), want: "a=2 against a=1",
+		},
+		"a good baseline, although its rivals trade with each other": {
+			run: runtest.WithTails(of(speeds{"a=1": times(1), "a=2": times(1.07), "a=3": times(0.94)}),
+				times(1), times(1.08), times(0.93)),
+			want: "a=2 against a=1",
+		},
+		"a beaten baseline, although the winners trade with each other": {
+			run:  runtest.WithTails(threeValues(), times(1), times(0.1), times(0.5)),
+			want: "a=3 against a=1",
+		},
+		"a sweep does not move on to a load that cannot be compared": {
+			run:  withDoubt("v02", runtest.Of(speeds{"clients=1": times(1), "clients=2": times(2), "clients=4": times(3)})),
+			want: "clients=4 against clients=1",
+		},
 		"saturation": {
 			run:  runtest.Of(speeds{"clients=1": times(1), "clients=2": times(2), "clients=4": times(2)}),
 			want: "clients=4 against clients=2",
@@ -93,6 +117,16 @@ func TestPairHasTheMetricThatDecides(t *testing.T) {
 	result := runtest.FirstResult(withTail(times(1), times(0.2)))
 	assert.Equal(t, results.MetricP99, result.DecidingMetric())
 	assert.Equal(t, "v02", result.Remedy)
+}
+
+// A warning may mean that the stages of one side were not measured in a steady state.
+func TestDifferenceIsAttributedOnlyWithoutWarnings(t *testing.T) {
+	run := runtest.Comparison(runtest.Throughputs{"a=1": times(1), "a=2": times(2)})
+	for id, diskNs := range map[string]float64{"v01": 2e6, "v02": 1e6} {
+		runtest.SetStages(run, id, slices.Repeat([]runtest.Breakdown{{runtest.InDisk: diskNs}}, len(runtest.Quiet))...)
+	}
+	assert.NotNil(t, runtest.FirstResult(run).Attribution)
+	assert.Nil(t, runtest.FirstResult(withDoubt("v01", run)).Attribution)
 }
 
 func TestDescriptiveDesignGivesNoAdvice(t *testing.T) {

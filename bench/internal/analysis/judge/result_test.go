@@ -4,8 +4,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/analysis/answer"
+	"raftlab/bench/internal/analysis/judge"
+	"raftlab/bench/internal/experiment/design"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/param"
 	"raftlab/bench/internal/stats"
@@ -46,6 +50,69 @@ func TestNoAdviceFromWideIntervals(t *testing.T) {
 			assert.Equal(t, "v01", runtest.FirstResult(run).Best, i)
 		}
 	}
+}
+
+func TestWhenASweepHasASaturationPoint(t *testing.T) {
+	threeLoads := func(third []float64) *results.Run {
+		return runtest.Of(runtest.Throughputs{"clients=1": times(1), "clients=2": times(1), "clients=4": third})
+	}
+	for name, tt := range map[string]struct {
+		run  *results.Run
+		want answer.Kind
+	}{
+		"no load gains":              {run: threeLoads(times(1)), want: answer.LoadSweep},
+		"an unmeasured load may":     {run: threeLoads(nil), want: answer.Inconclusive},
+		"a load with few trials may": {run: threeLoads(times(1)[:2]), want: answer.Inconclusive},
+		"a load with a warning may":  {run: withDoubt("v03", threeLoads(times(1))), want: answer.Inconclusive},
+		"a load that fails cannot lower the latency": {
+			run: runtest.WithMetric(results.MetricP50, withFailure("v03", threeLoads(times(1)))), want: answer.LoadSweep,
+		},
+		"the only load that works is not known to saturate": {
+			run: withFailure("v02", runtest.TwoLoads(times(1), times(1))), want: answer.Described,
+		},
+	} {
+		assert.Equal(t, tt.want, runtest.FirstResult(tt.run).Kind, name)
+	}
+}
+
+func TestRatesOfACurveAreNotCompared(t *testing.T) {
+	run := runtest.Of(runtest.Throughputs{"rate=1000": times(1), "rate=2000": times(2)})
+	result := runtest.FirstResult(runtest.Plan(run, design.Question{Kind: results.RunRateCurve}))
+	assert.Equal(t, answer.Described, result.Kind)
+	assert.Empty(t, result.Comparisons())
+}
+
+// The latency of an open loop means little if it varies widely between trials. A clear difference still counts.
+func TestUnsteadyLatencyOfAnOpenLoop(t *testing.T) {
+	unsteady := []float64{300, 3000, 300, 3000, 300, 3000}
+	for want, byName := range map[answer.Kind]runtest.Throughputs{
+		answer.SingleVariant: {"a=1": runtest.Quiet},
+		answer.Inconclusive:  {"a=1": unsteady},
+		answer.UseGood:       {"a=1": unsteady, "a=2": runtest.Scaled(4, unsteady)},
+	} {
+		run := runtest.WithMetric(results.MetricP50, runtest.Comparison(byName))
+		for _, v := range run.Variants {
+			v.Config["rate"] = "1000"
+		}
+		assert.Equal(t, want, runtest.FirstResult(run).Kind)
+	}
+}
+
+// A gate lists the operation types of a variant in rows of their own, which follow the variant's.
+func TestResultOfAGateHasOneComparisonForEachVariant(t *testing.T) {
+	run := runtest.Comparison(runtest.Throughputs{"a=1": times(1), "a=2": times(1), "a=3": times(1)})
+	runtest.Plan(run, design.Question{Kind: results.RunGate})
+	row := func(id, metric string) answer.GateRow {
+		return answer.GateRow{Comparison: answer.Comparison{Variant: id, Baseline: "v01", Metric: metric}}
+	}
+	gate := &answer.Gate{Rows: []answer.GateRow{
+		row("v02", results.MetricThroughput), row("v02", "small-mean-latency-ns"), row("v03", results.MetricThroughput),
+	}}
+
+	comparisons := judge.AnswerOfGate(analysis.New(run), gate, stats.Confidence).Results[0].Comparisons()
+	require.Len(t, comparisons, 2)
+	assert.Equal(t, []answer.Comparison{gate.Rows[1].Comparison}, comparisons[0].ByOperation)
+	assert.Equal(t, gate.Rows[2].Comparison, comparisons[1])
 }
 
 func TestSweepOfValueSizesSaturatesInBytes(t *testing.T) {

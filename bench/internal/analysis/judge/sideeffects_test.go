@@ -36,6 +36,9 @@ func TestAdviceWeighsTheTail(t *testing.T) {
 		"maybe within the margin": {
 			opsPerS: times(2), p99s: runtest.Scaled(1.25, runtest.MayGain), want: "use: a=2 good, a=1 avoid",
 		},
+		"a longer tail, faster by what may exceed the margin": {
+			opsPerS: []float64{1120, 1050, 1120, 1050, 1120, 1050}, p99s: times(2), want: tradeOff,
+		},
 		"a longer tail, maybe faster": {
 			opsPerS: runtest.MayGain, p99s: times(2), want: "inconclusive: a=1 imprecise, a=2 imprecise",
 		},

@@ -1,0 +1,58 @@
+package judge_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/testsupport/runtest"
+	"raftlab/kv/setting"
+)
+
+// withLongerTimeout returns a run of --explain that tries a longer election timeout, which changes nothing but the
+// number of elections in each trial.
+func withLongerTimeout(opsPerS []float64, electionsBefore, electionsAfter uint64) *results.Run {
+	run := runtest.Comparison(runtest.Throughputs{"election-ticks=10": opsPerS, "election-ticks=40": opsPerS})
+	for id, n := range map[string]uint64{"v01": electionsBefore, "v02": electionsAfter} {
+		runtest.EditTrials(run, id, func(t *results.Trial) { t.Counters = map[string]uint64{results.CounterElections: n} })
+	}
+	return withChange("v02", setting.RoleGuarantee, run)
+}
+
+func TestRemedy(t *testing.T) {
+	type speeds = runtest.Throughputs
+	of := runtest.Comparison
+	// a=2 beats the baseline by its tail, and a=3 beats a=2 by its throughput. The tail of a=3 is too noisy to count.
+	chain := func(fourth []float64) *results.Run {
+		run := of(speeds{"a=1": times(1), "a=2": times(0.92), "a=3": times(1.05), "a=4": fourth})
+		return runtest.WithTails(run, times(1), times(0.5), []float64{300, 2000, 300, 2000, 300, 2000}, times(1))
+	}
+	for name, tt := range map[string]struct {
+		run  *results.Run
+		want string
+	}{
+		"the winner":                           {run: of(speeds{"a=1": times(1), "a=2": times(2)}), want: "v02"},
+		"none for a good baseline":             {run: equalPair()},
+		"no winner without a clear gain":       {run: chain(times(0.1))},
+		"no gain that is itself to be avoided": {run: chain(nil)},
+		"a timeout that avoids an election":    {run: withLongerTimeout(times(1), 1, 0), want: "v02"},
+		"no timeout that does not avoid it":    {run: withLongerTimeout(times(1), 1, 1)},
+		"no timeout after a single repetition": {run: withLongerTimeout(times(1)[:1], 1, 0)},
+		"the winner, if the baseline fails": {
+			run: withFailure("v01", of(speeds{"a=1": times(1), "a=2": times(1), "a=3": times(2)})), want: "v03",
+		},
+		"one that may not be the best, if the baseline fails": {
+			run: withFailure("v01", of(speeds{"a=1": times(1), "a=2": times(1), "a=3": runtest.MayGain})), want: "v02",
+		},
+		"no hardware, although the baseline fails": {
+			run: withFailure("v01",
+				withChange("v02", setting.RoleHardware, of(speeds{"a=1": times(1), "disk-delay=1ms": times(1)}))),
+		},
+		"none that leaves a follower behind, although the baseline fails": {
+			run: withFailure("v01", withDoubt("v02", equalPair())),
+		},
+	} {
+		assert.Equal(t, tt.want, runtest.FirstResult(tt.run).Remedy, name)
+	}
+}
