@@ -43,7 +43,7 @@ func (v *Variant) Changes(role setting.Role) bool { return v.Change != nil && v.
 // has stopped, partitioned or replaced the leader.
 func (v *Variant) HasNeedlessElection(counters map[string]uint64) bool {
 	events := param.Events.Of(v.Config)
-	isNeeded := events.IsAboutDowntime(param.Nodes.Of(v.Config)) || events.HasCourse(eventscript.MovesLeadership)
+	isNeeded := events.IsAboutDowntime(param.Nodes.Of(v.Config)) || events.Has(eventscript.Action.MovesLeadership)
 	return counters[CounterElections] > 0 && !isNeeded
 }
 

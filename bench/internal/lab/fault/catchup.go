@@ -74,7 +74,7 @@ func (inj *Injector) join(s *step) {
 // Prepare partitions the follower that an event of a variant will reconnect, if there is one. Call
 // it before the keys are loaded.
 func Prepare(ctx context.Context, bed *testbed.Testbed, s *experiment.Settings) error {
-	if !s.Events.HasCourse(eventscript.EndsInitialFault) {
+	if !s.Events.Has(eventscript.Action.EndsInitialFault) {
 		return nil
 	}
 	leader, err := bed.Nodes.Leader(ctx)

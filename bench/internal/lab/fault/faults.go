@@ -24,11 +24,11 @@ func (inj *Injector) startFault(ctx context.Context, s *step) error {
 	if err != nil {
 		return err
 	}
-	if s.Action.Resource() == eventscript.Process {
+	if s.Action.ChangesProcess() {
 		inj.bed.RPCs.Collect(ctx, n)
 	}
 	s.node = n
-	s.isActive = !s.Action.KillsNode()
+	s.isActive = !s.Action.EndsProcess()
 	if s.Action.HoldsBackNode() { // a node that is only slow still has to keep up
 		inj.followers.Excuse(n)
 	}
@@ -55,7 +55,7 @@ func (s *step) predicate() string {
 	switch {
 	case s.Delay > 0:
 		return s.Action.Predicate() + " by " + s.Delay.String()
-	case s.changesLinks():
+	case s.Action.ChangesLinks():
 		return s.Action.Predicate() + " from the others"
 	}
 	return s.Action.Predicate()
@@ -65,10 +65,12 @@ func (s *step) predicate() string {
 func (inj *Injector) applyFault(ctx context.Context, s *step) error {
 	switch s.Action.Resource() {
 	case eventscript.Process:
-		if s.Action.KillsNode() {
+		if s.Action.CrashesNode() {
 			return s.node.Kill()
 		}
-		return s.node.Pause()
+		if s.Action.SuspendsProcess() {
+			return s.node.Pause()
+		}
 	case eventscript.Links:
 		return inj.applyLinkFaults(ctx)
 	case eventscript.Disk:
@@ -145,7 +147,7 @@ func (inj *Injector) undoFault(ctx context.Context, s *step, n *cluster.Node) er
 func diskFaults(steps []*step) node.DiskFaults {
 	var faults node.DiskFaults
 	for _, s := range steps {
-		if s.Action.Resource() == eventscript.Disk {
+		if s.Action.ChangesDisk() {
 			faults.Stall = faults.Stall || s.Action.HoldsBackNode()
 			faults.Delay = max(faults.Delay, s.Delay)
 		}

@@ -51,7 +51,7 @@ func (s *step) separates(a, b *cluster.Node) bool {
 	if s.peer != nil {
 		return linkBetween(a, b) == linkBetween(s.node, s.peer)
 	}
-	return s.changesLinks() && s.involves(a) != s.involves(b)
+	return s.Action.ChangesLinks() && s.involves(a) != s.involves(b)
 }
 
 // faultyLinks returns the state that the active steps ask for on each link that they affect. The

@@ -8,7 +8,6 @@ import (
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/lab/testbed"
-	"raftlab/bench/internal/results/eventscript"
 	"raftlab/kv/node"
 )
 
@@ -18,16 +17,7 @@ const minRecoveryTimeout = 30 * time.Second
 
 // LosesQuorum reports whether a variant's events leave fewer nodes running than a quorum needs.
 func LosesQuorum(s *experiment.Settings) bool {
-	down := 0
-	for _, step := range s.Events {
-		switch step.Action.Course() {
-		case eventscript.LastsUntilRestart:
-			down++
-		case eventscript.RestartsNode:
-			down--
-		case eventscript.LastsForDuration, eventscript.EndsInitialFault, eventscript.AddsNode, eventscript.MovesLeadership:
-		}
-	}
+	down := len(s.Events.Outages())
 	return down > 0 && !hasQuorum(s.Cluster.Nodes, down)
 }
 

@@ -37,23 +37,20 @@ func newSteps(script eventscript.Script, cutOff *cluster.Node) []*step {
 	var steps, kills []*step
 	for _, planned := range script {
 		s := &step{Step: planned}
-		switch s.Action.Course() {
-		case eventscript.LastsUntilRestart:
+		switch {
+		case s.Action.EndsProcess():
 			kills = append(kills, s)
-		case eventscript.RestartsNode: // a valid script has a kill for each restart
+		case s.Action.RestartsNode(): // a valid script has a kill for each restart
 			s.kill = kills[len(kills)-1]
 			kills = kills[:len(kills)-1]
-		case eventscript.EndsInitialFault:
+		case s.Action.EndsInitialFault():
 			s.node = cutOff
 			s.isActive = true
-		case eventscript.LastsForDuration, eventscript.AddsNode, eventscript.MovesLeadership:
 		}
 		steps = append(steps, s)
 	}
 	return steps
 }
-
-func (s *step) changesLinks() bool { return s.Action.Resource() == eventscript.Links }
 
 // describeOverlappedEnd describes the end of a fault whose resource still has another one.
 func (s *step) describeOverlappedEnd() string {
@@ -62,7 +59,7 @@ func (s *step) describeOverlappedEnd() string {
 
 // isInEffect reports whether the step affects its node now. A pause and a stalled disk end with the
 // node's process, but a fault of its links outlasts a restart.
-func (s *step) isInEffect() bool { return s.isActive && (s.changesLinks() || !s.node.Exited()) }
+func (s *step) isInEffect() bool { return s.isActive && (s.Action.ChangesLinks() || !s.node.Exited()) }
 
 // stepsOn returns the steps that affect a node now.
 func (inj *Injector) stepsOn(n *cluster.Node) []*step {

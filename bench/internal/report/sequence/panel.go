@@ -130,7 +130,7 @@ func (s scene) states(node uint64) []chart.Moment {
 		}
 	}
 	for _, f := range s.Recording.Faults {
-		if f.Node == node && f.Action.KillsNode() {
+		if f.Node == node && f.Action.EndsProcess() {
 			states = append(states, chart.Moment{At: f.At, Label: "down", Tooltip: f.Description})
 		}
 	}

@@ -44,6 +44,22 @@ func TestImpactDecidesPurpose(t *testing.T) {
 	}
 }
 
+// A new way to end a process is an outage that a restart ends, as a kill is, but it is not a crash.
+func TestEndingProcessWithoutCrash(t *testing.T) {
+	stop := ActionKill.declaration()
+	stop.action = "stop"
+	stop.impact = Disables
+	original := declarations
+	t.Cleanup(func() { declarations = original })
+	declarations = append([]declaration{stop}, original...)
+
+	script, err := Parse("stop 2 at 500ms; restart killed at 1s; stop 3 at 2s")
+	require.NoError(t, err)
+	assert.False(t, script.Has(Action.CrashesNode))
+	assert.Equal(t, []Step{script[2]}, script.Outages())
+	assert.True(t, script.IsAboutCatchUp(3))
+}
+
 func TestInvalidDeclarations(t *testing.T) {
 	for want, spoil := range map[string]func(*declaration){
 		"its resource, its course and its impact": func(d *declaration) { d.impact = 0 },

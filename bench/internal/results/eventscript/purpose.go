@@ -17,7 +17,7 @@ func (sc Script) IsAboutCatchUp(voters int) bool {
 	if slices.ContainsFunc(sc, func(step Step) bool { return sc.stopsService(step, voters) }) {
 		return false
 	}
-	return sc.HasCatchUp() && !sc.HasCourse(MovesLeadership)
+	return sc.HasCatchUp() && !sc.Has(Action.MovesLeadership)
 }
 
 // IsAboutDowntime reports whether a script kills, pauses or partitions the leader, or so many of the given
@@ -25,7 +25,7 @@ func (sc Script) IsAboutCatchUp(voters int) bool {
 func (sc Script) IsAboutDowntime(voters int) bool {
 	sc = sc.seenByLeader()
 	return slices.ContainsFunc(sc, func(step Step) bool {
-		return step.Action.Impact() == Disables && sc.stopsService(step, voters)
+		return step.Action.has(disablesNode) && sc.stopsService(step, voters)
 	})
 }
 
@@ -72,12 +72,12 @@ func (sc Script) disabledAt(at time.Duration) int {
 		}
 		switch {
 		case step.At > at:
-			if step.Action.Course() == EndsInitialFault {
+			if step.Action.EndsInitialFault() {
 				others = append(others, node)
 			}
-		case step.Action.KillsNode():
+		case step.Action.EndsProcess():
 			killed = append(killed, node)
-		case step.Action.Course() == RestartsNode:
+		case step.Action.RestartsNode():
 			killed = killed[:len(killed)-1]
 		case step.Action.TakesNodeOut() && at < step.At+step.Duration:
 			others = append(others, node)

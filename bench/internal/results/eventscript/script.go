@@ -1,5 +1,6 @@
 // Package eventscript parses the value of the events setting, and says what its events mean for a
-// cluster. The table in action.go declares the properties of each [Action], and package fault executes them.
+// cluster. The table in action.go declares each [Action], property.go says what follows from
+// that, and package fault executes the actions.
 package eventscript
 
 import (
@@ -47,7 +48,7 @@ func (s Step) WithoutTimes() string {
 
 // DelayOf returns the delay that the step adds to a resource, or 0 if it adds none.
 func (s Step) DelayOf(r Resource) time.Duration {
-	if s.Action.Resource() != r {
+	if !s.Action.has(property(r)) {
 		return 0
 	}
 	return s.Delay
@@ -174,35 +175,37 @@ func (s *Step) setTime(keyword, word string) error {
 
 // validateOrder checks that every restart follows a kill, and that there is at most one reconnect.
 func (sc Script) validateOrder() error {
-	killed := 0
-	hasReconnected := false
-	for _, step := range sc {
-		switch step.Action.Course() {
-		case LastsUntilRestart:
-			killed++
-		case RestartsNode:
-			if killed == 0 {
-				return fmt.Errorf("restarts a node at %v, when no node has been killed", step.At)
-			}
-			killed--
-		case EndsInitialFault:
-			if hasReconnected {
-				return fmt.Errorf("has a second reconnect at %v, but only one follower is partitioned from the start", step.At)
-			}
-			hasReconnected = true
-		case LastsForDuration, AddsNode, MovesLeadership:
+	for i, step := range sc {
+		switch earlier := sc[:i]; {
+		case step.Action.RestartsNode() && len(earlier.Outages()) == 0:
+			return fmt.Errorf("restarts a node at %v, when no node has been killed", step.At)
+		case step.Action.EndsInitialFault() && earlier.Has(Action.EndsInitialFault):
+			return fmt.Errorf("has a second reconnect at %v, but only one follower is partitioned from the start", step.At)
 		}
 	}
 	return nil
+}
+
+// Outages returns the steps whose nodes are still down at the end of the script.
+func (sc Script) Outages() []Step {
+	var outages []Step
+	for _, step := range sc {
+		if step.Action.EndsProcess() {
+			outages = append(outages, step)
+		} else if step.Action.RestartsNode() { // a valid script has an outage for each restart
+			outages = outages[:len(outages)-1]
+		}
+	}
+	return outages
 }
 
 // MissingNodeReason names the first step that needs a node which does not exist or has been killed, in a
 // cluster that starts with the given number of nodes. It returns "" if there is none. Only the trial can
 // tell which node a role stands for, so a kill of the leader or a follower merely leaves one node fewer.
 func (sc Script) MissingNodeReason(nodes int) string {
-	var kills []Step // whose nodes have not been restarted
 	joined := 0
-	for _, step := range sc {
+	for position, step := range sc {
+		kills := sc[:position].Outages()
 		for _, name := range []string{step.Node, step.Peer} {
 			id, err := strconv.Atoi(name)
 			if err != nil {
@@ -220,14 +223,8 @@ func (sc Script) MissingNodeReason(nodes int) string {
 			return fmt.Sprintf("event %q requires more running nodes than the %d of nodes=%d that are left after %q; "+
 				"restart one first, or raise nodes", step, running, nodes, kills[len(kills)-1])
 		}
-		switch step.Action.Course() {
-		case LastsUntilRestart:
-			kills = append(kills, step)
-		case RestartsNode:
-			kills = kills[:len(kills)-1]
-		case AddsNode:
+		if step.Action.AddsNode() {
 			joined++
-		case LastsForDuration, EndsInitialFault, MovesLeadership:
 		}
 	}
 	return ""
@@ -236,9 +233,9 @@ func (sc Script) MissingNodeReason(nodes int) string {
 // minRunningNodes returns the number of nodes that take part in the step, and must already be running.
 func (s Step) minRunningNodes() int {
 	switch {
-	case s.Action.Course() == RestartsNode:
+	case s.Action.RestartsNode():
 		return 0
-	case s.Peer != "", s.Action.Course() == MovesLeadership:
+	case s.Peer != "", s.Action.has(needsFollower):
 		return 2
 	}
 	return 1
@@ -304,25 +301,25 @@ func (sc *Script) UnmarshalText(text []byte) error {
 
 // HasCourse reports whether the action of any step has the given course.
 func (sc Script) HasCourse(c Course) bool {
-	return sc.has(func(a Action) bool { return a.Course() == c })
+	return sc.Has(func(a Action) bool { return a.Course() == c })
 }
 
 // HasCatchUp reports whether any step may end with a node that has to catch up.
-func (sc Script) HasCatchUp() bool { return sc.has(Action.CausesCatchUp) }
+func (sc Script) HasCatchUp() bool { return sc.Has(Action.CausesCatchUp) }
 
 // SendsAllKeys reports whether any step brings in a node that has none of the keys.
-func (sc Script) SendsAllKeys() bool { return sc.has(Action.BringsEmptyNode) }
+func (sc Script) SendsAllKeys() bool { return sc.Has(Action.BringsEmptyNode) }
 
 // MayChangeLeader reports whether any step may make another node the leader.
-func (sc Script) MayChangeLeader() bool { return sc.has(Action.MayChangeLeader) }
+func (sc Script) MayChangeLeader() bool { return sc.Has(Action.MayChangeLeader) }
 
 // MayNeedSnapshot reports whether any step may leave a follower so far behind that it needs a snapshot. Even a
 // fault that only slows it can.
 func (sc Script) MayNeedSnapshot() bool {
-	return sc.has(func(a Action) bool { return a.CausesCatchUp() || a.Impact() == Slows })
+	return sc.Has(func(a Action) bool { return a.CausesCatchUp() || a.has(addsDelay) })
 }
 
-// has reports whether the action of any step has a property.
-func (sc Script) has(property func(Action) bool) bool {
-	return slices.ContainsFunc(sc, func(s Step) bool { return property(s.Action) })
+// Has reports whether the action of any step has a property, such as [Action.AddsNode].
+func (sc Script) Has(holds func(Action) bool) bool {
+	return slices.ContainsFunc(sc, func(s Step) bool { return holds(s.Action) })
 }
