@@ -123,14 +123,18 @@ func sample(clauses []clause, n int, seed uint64) []clause {
 }
 
 // instrument returns the source of a file with all its mutants. The clause x of && becomes (x || isMutated(ID)), and
-// that of || becomes (x && !isMutated(ID)). The function is therefore called only if x decides the condition.
+// that of || becomes (x && !isMutated(ID)). The function is therefore called only if x decides the condition. Its
+// result is compared with a constant, which makes it untyped, because x may have a named Boolean type.
 func (p *sourcePackage) instrument(path string) []byte {
+	switchedOff := map[token.Token]string{
+		token.LAND: ") || isMutated(%d) == true)",
+		token.LOR:  ") && isMutated(%d) == false)",
+	}
 	before, after := map[int]string{}, map[int]string{} // by offset
 	for id, c := range p.clauses {
 		if c.from.Filename != path {
 			continue
 		}
-		switchedOff := map[token.Token]string{token.LAND: ") || isMutated(%d))", token.LOR: ") && !isMutated(%d))"}
 		before[c.from.Offset] += "(("
 		after[c.to.Offset] = fmt.Sprintf(switchedOff[c.operator], id) + after[c.to.Offset]
 	}

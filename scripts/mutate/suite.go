@@ -28,7 +28,8 @@ import (
 
 var (
 	mutateSelected, mutateErr = mutateStrconv.Atoi(mutateOS.Getenv("MUTANT"))
-	mutateLog, _ = mutateOS.OpenFile(mutateOS.Getenv("MUTANT_LOG"), mutateOS.O_WRONLY|mutateOS.O_CREATE|mutateOS.O_APPEND, 0o600)
+	mutateLog, _ = mutateOS.OpenFile(mutateOS.Getenv("MUTANT_LOG"),
+		mutateOS.O_WRONLY|mutateOS.O_CREATE|mutateOS.O_APPEND, 0o600)
 	mutateIsLogged [%d]mutateAtomic.Bool
 )
 
@@ -43,6 +44,9 @@ func isMutated(id int) bool {
 	return false
 }
 `
+
+// hangTimeout is added to a multiple of a test's normal duration, so that a busy machine does not pass for a hang.
+var hangTimeout = 10 * time.Second
 
 // suite is the test binary of a package with all its mutants.
 type suite struct {
@@ -71,6 +75,9 @@ func buildSuite(ctx context.Context, pkg *sourcePackage, temp string) (*suite, e
 		return nil, fmt.Errorf("compiling the tests of %s: %w\n%s", pkg.dir, err, output)
 	}
 	list, err := s.command(ctx, s.binary, "-test.list", "^(Test|Example|Fuzz)").Output()
+	if errors.Is(err, fs.ErrNotExist) { // the go command has written no binary
+		return nil, fmt.Errorf("%s has no tests, so every mutant would survive", pkg.dir)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("listing the tests of %s: %w", pkg.dir, err)
 	}
@@ -127,17 +134,19 @@ func (s *suite) catches(ctx context.Context, id int) bool {
 		if !slices.Contains(t.deciding, mutant) {
 			return false
 		}
-		timeout := 10*time.Second + 5*t.duration // a busy machine must not pass for a hang
-		_, err := s.runTest(ctx, t.name, timeout, "MUTANT="+mutant)
+		_, err := s.runTest(ctx, t.name, hangTimeout+5*t.duration, "MUTANT="+mutant)
 		return err != nil
 	})
 }
 
 func (s *suite) runTest(ctx context.Context, name string, timeout time.Duration, variable string) ([]byte, error) {
-	cmd := s.command(ctx, s.binary,
-		"-test.run", "^"+name+"$", "-test.short", "-test.failfast", "-test.timeout", timeout.String())
-	// A test that panics leaves its temporary files behind.
-	cmd.Env = append(cmd.Environ(), variable, "TMPDIR="+s.temp)
+	// The binary's own timeout prints the stacks, but does not cover its initialization and TestMain.
+	ctx, cancel := context.WithTimeout(ctx, timeout+time.Second)
+	defer cancel()
+	cmd := s.command(ctx, s.binary, "-test.run", "^"+name+"$", "-test.short", "-test.failfast",
+		"-test.paniconexit0", "-test.timeout", timeout.String())
+	// An inherited MUTANT must select nothing, and a test that panics leaves its temporary files behind.
+	cmd.Env = append(cmd.Environ(), "MUTANT=", variable, "TMPDIR="+s.temp)
 	return cmd.CombinedOutput()
 }
 
