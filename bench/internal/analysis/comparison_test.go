@@ -252,6 +252,20 @@ func TestGeomeanOverLoads(t *testing.T) {
 	assert.Equal(t, stats.Better, mean.Verdict)
 	assert.InDeltaSlice(t, []float64{1.149, 1.149}, []float64{mean.Ratio.Lo, mean.Ratio.Hi}, 0.003)
 	assert.Greater(t, loads[0].Ratio.Hi-loads[0].Ratio.Lo, 0.1)
+
+	for name, change := range map[string]func(*answer.Comparison){
+		"another metric": func(c *answer.Comparison) { c.Metric = results.MetricP99 },
+		"another change": func(c *answer.Comparison) { c.Name = "batching=none" },
+		"a failure":      func(c *answer.Comparison) { c.Problem = &answer.Problem{Kind: answer.ProblemFailed} },
+		"only a bound":   (*answer.Comparison).MakeBound,
+	} {
+		rows := slices.Clone(loads)
+		change(&rows[1])
+		mean, _ = a.Geomean(rows, stats.Confidence)
+		assert.Nil(t, mean, "one load has %s", name)
+	}
+	mean, _ = a.Geomean(loads[:1], stats.Confidence)
+	assert.Nil(t, mean, "the mean would only repeat a single load")
 }
 
 // Failures come first, then significant gains and losses by size, then the other variants from the

@@ -7,7 +7,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/analysis/answer"
+	"raftlab/bench/internal/experiment/design"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
 	"raftlab/bench/internal/testsupport/runtest"
 )
 
@@ -143,4 +145,44 @@ func TestSimulatedPointsDoNotShareTheirNoise(t *testing.T) {
 	}
 	e := onlyCurve(t, run).Points[0].Metrics[results.MetricThroughput]
 	assert.InDeltaSlice(t, []float64{400, 400}, []float64{e.Lo, e.Hi}, 1e-6)
+}
+
+// threeTicks returns a run with one curve, whose first point is v01.
+func threeTicks(edits ...edit) *results.Run {
+	byName := runtest.Throughputs{"tick=1ms": runtest.Quiet, "tick=2ms": runtest.Noisy, "tick=4ms": runtest.MayGain}
+	return edited(runtest.Comparison(byName), edits...)
+}
+
+func TestConditionIsNotTuned(t *testing.T) {
+	assert.False(t, onlyCurve(t, runtest.Plan(threeTicks(), design.Question{GroupBy: []string{"tick"}})).IsTuned)
+}
+
+func TestUnitsOfCurve(t *testing.T) {
+	largeValues := func(t *results.Trial) { t.BytesPerS = t.OpsPerS * (1 << 20) }
+	for _, tt := range []struct {
+		name string
+		edit edit
+		want string
+	}{
+		{name: "one point has large values", edit: inTrials("v03", largeValues), want: results.MetricLeaderCPUPerMB},
+		{name: "the run is about bytes", edit: judgedBy(results.MetricBytesPerSecond), want: results.MetricLeaderCPUPerMB},
+		{name: "one point has no values", edit: inTrials("v03", invalidate), want: results.MetricLeaderCPU},
+	} {
+		assert.Contains(t, onlyCurve(t, threeTicks(tt.edit)).Metrics, tt.want, tt.name)
+	}
+}
+
+func TestMetricsOfCurvePoint(t *testing.T) {
+	firstPoint := func(edits ...edit) map[string]stats.Estimate {
+		return onlyCurve(t, threeTicks(edits...)).Points[0].Metrics
+	}
+	few := inTrials("v01", setOperations(100))
+	assert.NotContains(t, firstPoint(), results.MetricPeakMemory, "it was not measured")
+	assert.NotContains(t, firstPoint(few), results.MetricP99, "it has too few samples")
+	assert.Contains(t, firstPoint(few, judgedBy(results.MetricP99)), results.MetricP99, "the curve is about it")
+
+	bound := firstPoint(inTrials("v01", censor(results.MetricThroughput)))[results.MetricThroughput]
+	assert.True(t, bound.Censored, "a band must not turn a bound into a value")
+	p99 := analyze(threeTicks()).Samples("v01").Estimate(results.MetricP99)
+	assert.Equal(t, p99, firstPoint()[results.MetricP99], "a percentile keeps its own interval")
 }

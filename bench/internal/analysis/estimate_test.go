@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/load"
@@ -132,4 +133,89 @@ func TestPooledMaximum(t *testing.T) {
 		got := runtest.Summarize(run).Variants[0].Metrics["max-latency-ns"]
 		assert.Equal(t, stats.Estimate{Center: 5e9, N: 4}, got, "rate=%s", rate)
 	}
+}
+
+// Four trials have only a range, which is too narrow to tell whether an open loop ran long enough for its tail.
+func TestIntervalOfFourTrials(t *testing.T) {
+	const confidenceOfRange = 0.875
+	for _, tt := range []struct {
+		rate, metric string
+		want         float64
+	}{
+		{rate: "rate=1000", metric: results.MetricP99, want: stats.Confidence},
+		{rate: "rate=1000", metric: results.MetricThroughput, want: confidenceOfRange},
+		{rate: "rate=0", metric: results.MetricP99, want: confidenceOfRange},
+	} {
+		run := edited(runtest.OneLoad(runtest.Noisy[:4]), configure("v01", tt.rate))
+		assert.InDelta(t, tt.want, analyze(run).Samples("v01").Estimate(tt.metric).Confidence, 1e-9, "%+v", tt)
+	}
+}
+
+func TestFailedPercentileIsOnlyABound(t *testing.T) {
+	got := analyze(pair(1, inTrials(variantID, timeOut))).Samples(variantID).Estimate(results.MetricP99)
+	assert.Equal(t, stats.Estimate{Center: float64(results.FailedLatencyNs), N: 6, Censored: true}, got)
+}
+
+// Trials that agree can still all be too short, because each begins with an empty queue.
+func TestPersistentQueueMeansTooShort(t *testing.T) {
+	const p99, openLoop = results.MetricP99, "rate=1000"
+	growing := []int64{1, 2, 4, 8, 16, 32}
+	for _, tt := range []struct {
+		name         string
+		rate, metric string
+		medians      []int64 // of each interval, in milliseconds
+		want         bool
+	}{
+		{name: "the queue drains at once", rate: openLoop, metric: p99, medians: []int64{1, 4, 1, 1, 4, 1}},
+		{name: "the queue persists", rate: openLoop, metric: p99, medians: growing, want: true},
+		{name: "an idle interval hides nothing", rate: openLoop, metric: p99, medians: []int64{1, 2, 0, 16, 32}, want: true},
+		{name: "a closed loop bounds its queue", rate: "rate=0", metric: p99, medians: growing},
+		{name: "the throughput does not depend on it", rate: openLoop, metric: results.MetricThroughput, medians: growing},
+	} {
+		run := pair(1, configure(bothIDs, tt.rate), inTrials(bothIDs, func(t *results.Trial) {
+			for _, ms := range tt.medians {
+				t.Series = append(t.Series, results.Point{P50Ns: ms * 1e6})
+			}
+		}))
+		assert.Equal(t, tt.want, analyze(run).Samples(variantID).TooShort(tt.metric), tt.name)
+	}
+}
+
+// A regression gate counts outliers separately, so one slow start must not move its changes or its throughputs.
+func TestIgnoringOutliers(t *testing.T) {
+	usual := slices.Repeat([]float64{1000}, 12)
+	oneSlowStart := append([]float64{100}, usual[1:]...)
+	run := runtest.Planned(runtest.Comparison(runtest.Throughputs{"x=a": usual, "x=b": oneSlowStart}))
+	a := analysis.NewIgnoringOutliers(run)
+	assert.InEpsilon(t, 1000, a.Samples(variantID).Estimate(results.MetricThroughput).Center, 1e-9)
+	assert.InEpsilon(t, 1, a.RatioOf(results.MetricP99, variantID, baselineID).Center, 1e-9)
+
+	run.Design.Groups[0].Baseline = ""
+	got := analysis.NewIgnoringOutliers(run).Samples(variantID).Estimate(results.MetricThroughput)
+	assert.InEpsilon(t, stats.Average(oneSlowStart).Value, got.Center, 1e-9, "without a baseline, there are no outliers")
+}
+
+// The groups of a gate may share one A/A control, whose throughput must remain that of its own load.
+func TestSharedControlIsAnchoredToItsOriginal(t *testing.T) {
+	usual := slices.Repeat([]float64{1000}, 12)
+	oneSlowStart := append([]float64{100}, usual[1:]...)
+	run := runtest.TwoBuilds(runtest.TwoLoads(usual, oneSlowStart), runtest.TwoLoads(usual, usual))
+	run = runtest.Planned(runtest.WithControl(run, "v01-old", usual))
+	require.Len(t, run.Design.Groups, 2)
+	run.Design.Groups[1].Control = run.Design.Groups[0].Control
+
+	control := analysis.NewIgnoringOutliers(run).Samples("v01-old-aa")
+	assert.InEpsilon(t, 1000, control.Estimate(results.MetricThroughput).Center, 1e-9)
+}
+
+// results.json cannot hold a NaN or an infinity.
+func TestMissingThroughputsStayZero(t *testing.T) {
+	c := compare(pair(1, inTrials(baselineID, func(t *results.Trial) { t.OpsPerS = 0 })), results.MetricThroughput)
+	assert.Zero(t, c.Ratio, "the baseline has no throughput")
+
+	run := pair(1,
+		inTrials(bothIDs, func(t *results.Trial) { t.BytesPerS = t.OpsPerS }),
+		inRepetition(variantID, 1, func(t *results.Trial) { t.BytesPerS = 0 }))
+	e := analysis.NewIgnoringOutliers(runtest.Planned(run)).Samples(variantID).Estimate(results.MetricBytesPerSecond)
+	assert.Zero(t, e.Center, "one trial has transferred no values")
 }

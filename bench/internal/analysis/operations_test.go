@@ -44,3 +44,21 @@ func TestOperationDifferences(t *testing.T) {
 	assert.Equal(t, "small-mean-latency-ns", differences[0].Metric)
 	assert.InEpsilon(t, 2, differences[0].Ratio.Center, 0.01)
 }
+
+func TestOperationTypeWithoutValuesIsNotCompared(t *testing.T) {
+	run := runtest.WithSizes(results.MetricThroughput)
+	runtest.EditTrials(run, variantID, func(t *results.Trial) { delete(t.Response, "large") })
+	byOperation := compare(run, results.MetricThroughput).ByOperation
+	require.Len(t, byOperation, 1)
+	assert.Equal(t, "small-mean-latency-ns", byOperation[0].Metric)
+}
+
+// If a load has only puts, their p99 just repeats that of all operations.
+func TestMetricOfTheOnlyOperationType(t *testing.T) {
+	const putP99 = "put-p99-latency-ns"
+	run := pair(1, inTrials(bothIDs, func(t *results.Trial) {
+		t.Response["put"] = results.Latency{Count: t.Operations, P99Ns: 1e6}
+	}))
+	assert.NotContains(t, runtest.Summarize(run).Variants[0].Metrics, putP99)
+	assert.Contains(t, runtest.Summarize(runtest.WithMetric(putP99, run)).Variants[0].Metrics, putP99)
+}

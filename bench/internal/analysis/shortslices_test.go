@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 	"raftlab/bench/internal/testsupport/runtest"
@@ -69,4 +70,51 @@ func TestShortSlicesInSplitGroups(t *testing.T) {
 	apart := runtest.FirstResult(run).Row("apart").Comparison
 	require.Equal(t, stats.Worse, apart.Verdict)
 	assert.InEpsilon(t, 0.5, apart.Ratio.Center, 0.01)
+}
+
+func inShortSlices(t *results.Trial) {
+	t.ShortSlices = &results.ShortSlices{Group: t.Repetition, Count: 20, LogVariance: 1e-4}
+}
+
+func TestShortSlicesNeedFewerRepetitions(t *testing.T) {
+	needed := func(metric string, edits ...edit) int {
+		return analysis.MinRepetitions(metric, analyze(pair(1, edits...)).Samples(baselineID))
+	}
+	assert.Equal(t, stats.MinPooledRepetitions, needed(results.MetricThroughput, inTrials(bothIDs, inShortSlices)))
+	assert.Equal(t, stats.MinRepetitions, needed(results.MetricP99, inTrials(bothIDs, inShortSlices)))
+	assert.Equal(t, stats.MinRepetitions, needed(results.MetricThroughput))
+}
+
+// Trials in long slices are exposed to the drift of the machine, so they must not replace a precise interval.
+func TestShortSlicesOutweighLongOnes(t *testing.T) {
+	run := runtest.Comparison(runtest.Throughputs{"x=a": runtest.Quiet, "x=b": {800, 802, 798, 801, 400, 1400}})
+	runtest.EditTrials(run, bothIDs, func(t *results.Trial) {
+		if t.Repetition <= 4 {
+			inShortSlices(t)
+		}
+	})
+	assert.Equal(t, stats.Worse, compare(run, results.MetricThroughput).Verdict)
+}
+
+// Even in a single repetition, the A/A control is a second measurement of the baseline.
+func TestControlInShortSlicesCountsAsBaseline(t *testing.T) {
+	run := runtest.EditTrials(withControl([]float64{800}, []float64{2000}, []float64{1250}), "", inShortSlices)
+	assert.InEpsilon(t, 2, compare(run, results.MetricThroughput).Ratio.Center, 1e-9)
+}
+
+func TestTrialsThatSayNothingAboutShortSlices(t *testing.T) {
+	for name, change := range map[string]func(*results.Trial){
+		"they were not interleaved with the pair": func(t *results.Trial) { t.ShortSlices.Group += 100 },
+		"their values are empty":                  func(t *results.Trial) { t.BytesPerS = 0 },
+	} {
+		run := runtest.Comparison(runtest.Throughputs{
+			"x=a": runtest.Quiet[:3], "x=b": {800, 805, 795}, "x=c": runtest.Noisy[:3],
+		})
+		runtest.EditTrials(run, "", func(t *results.Trial) {
+			inShortSlices(t)
+			t.BytesPerS = 256 * t.OpsPerS
+		})
+		runtest.EditTrials(run, "v03", change)
+		assert.Equal(t, stats.Worse, compare(run, results.MetricBytesPerSecond).Verdict, name)
+	}
 }

@@ -2,6 +2,7 @@ package analysis_test
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"testing"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/analysis/answer/stage"
 	"raftlab/bench/internal/load"
@@ -241,25 +243,110 @@ func TestSlowestStagesNeedSamples(t *testing.T) {
 		stages := stage.WritePath.Stages()
 		assert.NotNil(t, v.Breakdown(stages, stage.AllRequests), "%+v", tt)
 		assert.Equal(t, tt.want, v.Breakdown(stages, stage.SlowestRequests) != nil, "%+v", tt)
+		_, hasTotal := v.Metrics[stage.WritePath.Total().Key(stage.SlowestRequests)]
+		assert.Equal(t, tt.want, hasTotal, "%+v", tt)
 	}
 }
 
 // With an older release, the commit is one stage. That is no reason to blame it.
 func TestAttributionAcrossReleases(t *testing.T) {
-	run := runtest.Of(runtest.Throughputs{"build=new": runtest.Quiet, "build=old": runtest.Scaled(0.2, runtest.Quiet)})
-	for _, trial := range runtest.TrialsOf(run, "") {
-		writes := stalledWrites(2000)
-		writes.Stages = []string{"flow_control", "replication", "disk", "commit"}
-		writes.Mean = []float64{3e6, 1e6, 1e6, 0}
-		if run.Variant(trial.Variant).Params["build"] == "old" {
-			writes.Stages = []string{"queue", "commit"}
-			writes.Mean = []float64{0, 5e6}
-			writes.Service.MeanNs += 2e6
-			writes.Response.MeanNs += 2e6
-		}
-		trial.Stages = &results.Stages{Writes: writes}
+	split := func(diskMs float64) *results.Breakdown {
+		return timed(map[string]float64{"flow_control": 3, "replication": 1, "disk": diskMs, "commit": 0, "apply": 1})
 	}
-	assert.Equal(t, stage.WriteClient, runtest.FirstResult(run).Attribution.Stage)
+	unsplit := func(commitMs, applyMs float64) *results.Breakdown {
+		return timed(map[string]float64{"commit": commitMs, "apply": applyMs})
+	}
+	for _, tt := range []struct {
+		name           string
+		faster, slower *results.Breakdown
+		want           stage.Stage
+	}{
+		{name: "the old release applies more slowly", faster: split(1), slower: unsplit(5, 3), want: stage.Apply},
+		{name: "the old release commits more slowly", faster: split(1), slower: unsplit(9, 1), want: stage.Commit},
+		{name: "the new release commits more slowly", faster: unsplit(5, 1), slower: split(5), want: stage.Commit},
+	} {
+		got := blamedStage(results.MetricThroughput, &results.Stages{Writes: tt.faster}, &results.Stages{Writes: tt.slower})
+		assert.Equal(t, tt.want, got, tt.name)
+	}
+}
+
+// timed returns 2,000 requests that all spend the given milliseconds in each stage.
+func timed(msByStage map[string]float64) *results.Breakdown {
+	b := &results.Breakdown{Count: 2000, Stages: slices.Sorted(maps.Keys(msByStage))}
+	var totalNs float64
+	for _, name := range b.Stages {
+		b.Mean = append(b.Mean, 1e6*msByStage[name])
+		totalNs += 1e6 * msByStage[name]
+	}
+	b.Slowest = b.Mean
+	b.Response = results.ClientTime{Count: b.Count, MeanNs: totalNs, SlowestNs: totalNs}
+	b.Service = b.Response
+	return b
+}
+
+// blamedStage returns the stage that explains a difference in a metric, or "" if none does.
+func blamedStage(metric string, faster, slower *results.Stages) stage.Stage {
+	a := analyze(pair(0.5,
+		inTrials(baselineID, func(t *results.Trial) { t.Stages = faster }),
+		inTrials(variantID, func(t *results.Trial) { t.Stages = slower })))
+	if attribution := analysis.Attribute(metric, a.Samples(baselineID), a.Samples(variantID)); attribution != nil {
+		return attribution.Stage
+	}
+	return ""
+}
+
+// Only the stages of the requests that a metric is about can explain it.
+func TestAttributionFollowsTheMetric(t *testing.T) {
+	stages := func(diskMs, confirmMs float64) *results.Stages {
+		return &results.Stages{
+			Writes: timed(map[string]float64{"disk": diskMs}),
+			Gets:   timed(map[string]float64{"confirm": confirmMs}),
+		}
+	}
+	writesLoseMore := stages(9, 3)
+	getsLoseMore := stages(3, 9)
+	for _, tt := range []struct {
+		metric string
+		slower *results.Stages
+		want   stage.Stage
+	}{
+		{metric: results.MetricThroughput, slower: writesLoseMore, want: stage.Disk},
+		{metric: results.MetricThroughput, slower: getsLoseMore, want: stage.Confirm},
+		{metric: results.MetricP99, slower: writesLoseMore, want: stage.Disk},
+		{metric: "get-p99-latency-ns", slower: writesLoseMore, want: stage.Confirm},
+		{metric: "put-p99-latency-ns", slower: getsLoseMore, want: stage.Disk},
+		{metric: "insert-p99-latency-ns", slower: getsLoseMore, want: stage.Disk},
+		{metric: "scan-p99-latency-ns", slower: getsLoseMore},
+		{metric: "small-p99-latency-ns", slower: writesLoseMore},
+		{metric: results.MetricDowntime, slower: writesLoseMore},
+	} {
+		assert.Equal(t, tt.want, blamedStage(tt.metric, stages(1, 1), tt.slower), tt.metric)
+	}
+}
+
+// If the slowest requests of one side are withheld, the whole latency of the other would seem to be the difference.
+func TestNoAttributionWithoutTheSlowestRequests(t *testing.T) {
+	few := timed(map[string]float64{"disk": 1})
+	few.Count = 100
+	slower := timed(map[string]float64{"disk": 2})
+	assert.Empty(t, blamedStage(results.MetricP99, &results.Stages{Writes: few}, &results.Stages{Writes: slower}))
+}
+
+// In each trial, 2% of the writes wait 100 ms for the disk.
+func TestDiskTimeOfSlowestRequests(t *testing.T) {
+	const stall = 100 * time.Millisecond
+	for name, change := range map[string]edit{
+		"one trial has no slowest 1%": inRepetition("v01", 1, func(t *results.Trial) {
+			t.Stages.Writes.Count = 99
+			t.Stages.Writes.Slowest = []float64{0, 0}
+		}),
+		"the p99 falls on a failure": inTrials("v01", timeOut),
+	} {
+		run := runtest.OneLoad(runtest.Quiet)
+		runtest.EditTrials(run, "", func(t *results.Trial) { setWrites(t, time.Millisecond, stall, 40) })
+		got := analyze(edited(run, change)).Samples("v01").Estimate(stage.Disk.Key(stage.SlowestRequests))
+		assert.InEpsilon(t, float64(stall), got.Center, results.MaxBucketWidth, name)
+	}
 }
 
 // Eight clients of a closed loop take 4 ms in three trials, and 40 ms in one that has a tenth of
@@ -286,4 +373,17 @@ func TestStagesAddUpToTheMeanOfTheHistogram(t *testing.T) {
 	_, meanNs := v.Latency.Tail(0)
 	assert.InEpsilon(t, meanNs, stages.TotalNs, results.MaxBucketWidth)
 	assert.InEpsilon(t, 32e9/6200, stages.Of(stage.Replication)+stages.Of(stage.Disk), 1e-9)
+}
+
+// Clients time a read-modify-write as a whole, so their latencies cannot tell which trial had the slowest writes.
+func TestSlowestWritesOfReadModifyWrites(t *testing.T) {
+	run := runtest.OneLoad(runtest.Quiet[:2])
+	for i, stall := range []time.Duration{100 * time.Millisecond, 300 * time.Millisecond} {
+		trial := &run.Trials[i]
+		setWrites(trial, time.Millisecond, stall, 40)
+		trial.Stages.Writes.Response = results.ClientTime{}
+		trial.Stages.Writes.Service = results.ClientTime{}
+	}
+	got := analyze(run).Samples("v01").Estimate(stage.Disk.Key(stage.SlowestRequests))
+	assert.InEpsilon(t, 200e6, got.Center, results.MaxBucketWidth)
 }

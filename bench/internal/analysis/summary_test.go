@@ -123,7 +123,11 @@ func TestResourcesOfValidTrials(t *testing.T) {
 	for i, busy := range []float64{0.9, 0.2, 0.5, 0.1} {
 		disk := results.Resource{Kind: results.ResourceDiskBandwidth, Node: uint64(i) + 1}
 		run.Trials[i].Utilization = results.Utilizations{{Resource: disk, Busy: busy}}
-		run.Trials[i].Counters = map[string]uint64{"append_size_reached": 10, "merged_append_size_reached": 1}
+		run.Trials[i].Counters = map[string]uint64{
+			"append_size_reached": 10, "merged_append_size_reached": 1,
+			"batch_count_reached":   0,   // a limit that was not reached
+			results.CounterCommands: 100, // no limit at all
+		}
 	}
 	run.Trials[3].Outcome = results.OutcomeInvalid
 

@@ -61,3 +61,43 @@ func TestVariantThatSlowsDownIsNotCompared(t *testing.T) {
 	assert.Equal(t, warning.Slowdown, c.Warning.Kind)
 	assert.Equal(t, stats.Inconclusive, c.Verdict)
 }
+
+func TestWhatAFarControlWithholds(t *testing.T) {
+	erratic := []float64{670, 1500, 670, 1500, 670, 1500}
+	for _, tt := range []struct {
+		name             string
+		variant, control []float64
+		want             warning.Kind
+	}{
+		{
+			name:    "a gain that an identical cluster exceeds",
+			variant: runtest.Scaled(1.15, runtest.Quiet),
+			control: runtest.Scaled(1.2, runtest.Quiet),
+			want:    warning.ControlFar,
+		},
+		{name: "an inconclusive ratio claims nothing", variant: runtest.MayGain, control: erratic},
+	} {
+		c := compare(withControl(runtest.Quiet, tt.variant, tt.control), results.MetricThroughput)
+		assert.Equal(t, tt.want, kindOf(c.Warning), tt.name)
+	}
+
+	run := withControl(runtest.Quiet, runtest.Quiet, runtest.Scaled(1.2, runtest.Quiet))
+	assert.InEpsilon(t, 1.2, runtest.Summarize(run).Controls[0].Ratio.Center, 1e-9, "the control shows its own ratio")
+}
+
+// A warning says which trial it is about, unless there can be no doubt.
+func TestSubjectOfTrialWarning(t *testing.T) {
+	for _, tt := range []struct {
+		name       string
+		trials     runtest.Throughputs
+		hasSubject bool
+	}{
+		{name: "the only trial", trials: runtest.Throughputs{"x=a": {1000}}},
+		{name: "one of two repetitions", trials: runtest.Throughputs{"x=a": {1000, 1000}}, hasSubject: true},
+		{name: "an interrupted comparison", trials: runtest.Throughputs{"x=a": {1000}, "x=b": nil}, hasSubject: true},
+	} {
+		warnings := runtest.Summarize(edited(runtest.Of(tt.trials), inRepetition("v01", 1, warn(warning.Election)))).Warnings
+		require.Len(t, warnings, 1, tt.name)
+		assert.Equal(t, tt.hasSubject, warnings[0].Subject != "", tt.name)
+	}
+}
