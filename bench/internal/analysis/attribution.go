@@ -28,9 +28,10 @@ func Attribute(metric string, faster, slower *Samples) *answer.Attribution {
 	}
 
 	var largest *answer.Attribution
+	var largestNs float64
 	for _, path := range pathsOf(m.Operation()) {
 		extra := increaseOf(faster, slower, subset, stats.Confidence, path.Total())
-		if extra.Center <= 0 || largest != nil && extra.Center <= largest.ExtraLatency.Center {
+		if extra.Center <= largestNs {
 			continue
 		}
 		minNs := minFraction * extra.Center
@@ -38,6 +39,7 @@ func Attribute(metric string, faster, slower *Samples) *answer.Attribution {
 			continue
 		}
 		if stage, ns := largestIncrease(faster, slower, path.Stages(), subset); ns >= minNs {
+			largestNs = extra.Center
 			largest = &answer.Attribution{
 				Slower:       slower.Variant.ID,
 				Faster:       faster.Variant.ID,
@@ -108,7 +110,7 @@ func increaseOf(faster, slower *Samples, subset stage.Subset, level float64, sta
 	to, toTrials := slower.timeIn(stages, subset)
 	paired := stats.PairedDifference(toTrials, fromTrials, level)
 	switch {
-	case from.N == 0 || to.N == 0 || !paired.HasInterval() || paired.Lo <= 0:
+	case from.N == 0 || paired.Lo <= 0: // Lo is 0 without an interval
 		return stats.Estimate{}
 	case subset == stage.SlowestRequests: // the interval is about the slowest requests of each trial, not of all
 		return stats.Estimate{Center: to.Center - from.Center, N: paired.N}

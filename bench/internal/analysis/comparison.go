@@ -21,7 +21,7 @@ func (a *Analyzer) Compare(metric string, level float64, baselineID string, ids 
 	comparisons := a.compareBy(metric, level, baseline, ids)
 	for _, m := range secondary {
 		for i, c := range a.compareBy(m, level, baseline, ids) {
-			if c.Problem == nil && c.Ratio.N > 0 {
+			if c.Ratio.N > 0 {
 				comparisons[i].ByOperation = append(comparisons[i].ByOperation, c)
 			}
 		}

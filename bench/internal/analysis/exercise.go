@@ -76,8 +76,8 @@ func (a *Analyzer) Unexercised(id, twinID string) *answer.Unexercised {
 	// An axis also acts through the defaults that are derived from it, as max-message-size does through
 	// chunk-size.
 	hasEffect := func(name string) bool {
-		isChecked := slices.Contains(a.Run.Experiment.Axes, name) && v.DiffersIn(name, twin)
-		return !isChecked && v.Setting(name) != twin.Setting(name) && a.mayHaveCounted(evidence[name], v, twin)
+		isDerived := !v.DiffersIn(name, twin) && v.Setting(name) != twin.Setting(name)
+		return isDerived && a.mayHaveCounted(evidence[name], v, twin)
 	}
 	if found == nil || slices.ContainsFunc(slices.Collect(maps.Keys(evidence)), hasEffect) {
 		return nil

@@ -70,7 +70,7 @@ func (a *Analyzer) observations(metric string, numbers map[*Samples]int) []stats
 			countsAs = a.samples[a.Run.Design.GroupOf(v.Variant.ID).Control.Original]
 		}
 		for _, t := range v.shortSliceTrials {
-			if value, ok := results.MetricByKey(metric).Value(t); ok && value > 0 && groups[t.ShortSlices.Group] {
+			if value, _ := results.MetricByKey(metric).Value(t); value > 0 && groups[t.ShortSlices.Group] {
 				observations = append(observations, stats.Observation{
 					Variant:     number(countsAs),
 					Block:       t.ShortSlices.Group,
