@@ -185,6 +185,14 @@ func TestAdviceCanBeFollowed(t *testing.T) {
 			want:   "Use linger=4ms. It raises throughput 2.0x.",
 			rows:   []string{"settings linger=4ms"},
 		},
+		"no smaller step that gives up the gain in the tail": {
+			system: system{
+				flags: "batching=linger linger=64ms",
+				gains: gains{"linger=4ms": 2, "linger=1ms": 2}, tailGains: gains{"linger=1ms": 3},
+			},
+			want: "Use linger=1ms. It raises throughput 2.0x.",
+			rows: []string{"settings linger=1ms"},
+		},
 		"a small gain does not ride along": {
 			system: system{
 				flags: "batching=none lanes=shared packing=entry",
