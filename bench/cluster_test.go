@@ -173,7 +173,7 @@ func TestBenchmarkHasTheDefaultsOfTheLab(t *testing.T) {
 	want.Cluster.Topology = cluster.InProcess
 	want.Node.ChunkSize = 32 << 10
 	want.Node.ElectionTicks = got.Node.ElectionTicks
-	assert.Equal(t, want.ClusterConfig(), got.ClusterConfig())
+	assert.Equal(t, want.Spec().Cluster, got.Spec().Cluster)
 	assert.Equal(t, want.Client, got.Client)
 }
 
@@ -201,7 +201,7 @@ type testbed struct {
 
 // startTestbed starts a cluster, which the caller must close.
 func startTestbed(tb testing.TB, s *experiment.Settings, w workload) *testbed {
-	c, err := cluster.Start(tb.Context(), *s.ClusterConfig())
+	c, err := cluster.Start(tb.Context(), s.Spec().Cluster)
 	require.NoError(tb, err)
 	options := s.Client
 	options.Endpoints = c.Endpoints()

@@ -34,7 +34,7 @@ func TestAllRunsStartFromTheSameDefaults(t *testing.T) {
 	assert.Subset(t, plain.Config, map[string]string{
 		"topology": "multi-process", "nodes": "3", "clients": "64", "calls": "unary", "codec": "proto",
 	})
-	assert.Contains(t, cluster.ServerFlags(plain.Settings.ClusterConfig().Node), "--codec=proto")
+	assert.Contains(t, cluster.ServerFlags(plain.Spec().Cluster.Node), "--codec=proto")
 
 	for name, tt := range map[string]struct {
 		variant *experiment.Variant
@@ -63,7 +63,7 @@ func TestComparedBuildsGetOnlyTheSettingsThatAreSet(t *testing.T) {
 		{name: "quick", flags: "--server-bin old,new --codec proto", want: []string{"--codec=proto"}},
 	} {
 		v := firstVariant(t, tt.name, tt.flags)
-		assert.Equal(t, tt.want, cluster.ServerFlags(v.Settings.ClusterConfig().Node), "%+v", tt)
+		assert.Equal(t, tt.want, cluster.ServerFlags(v.Spec().Cluster.Node), "%+v", tt)
 	}
 }
 

@@ -127,7 +127,7 @@ func TestOversizedAppendFailsWithOpenRaftPreset(t *testing.T) {
 func TestEtcdRaftPresetHasSafeLimits(t *testing.T) {
 	_, m, err := expandWith(t, "", "--topology simulated --preset etcd-raft")
 	require.NoError(t, err)
-	cfg := m.Variants[0].Settings.Node
+	cfg := m.Variants[0].Spec().Node
 	assert.LessOrEqual(t, cfg.AppendSize, cfg.MaxMessageSize/2)
 	assert.LessOrEqual(t, cfg.MaxRequestSize, cfg.MaxMessageSize-1024)
 	assert.Empty(t, m.Presets()[0].Caveats())

@@ -168,5 +168,5 @@ func TestOnlyTheCommandLineNamesPrograms(t *testing.T) {
 		}
 	}
 	m := expandRequest(t, parseRequest(t, "--server-bin", "mine"))
-	assert.Equal(t, "mine", m.Variants[0].Settings.Cluster.ServerBin)
+	assert.Equal(t, "mine", m.Variants[0].Spec().Cluster.ServerBin)
 }

@@ -24,11 +24,11 @@ func (p *preparedRun) findServers(ctx context.Context, targets *driver.Registry)
 	builds := map[string]process.Build{} // by the value of server-bin
 	for i := range m.Variants {
 		v := &m.Variants[i]
-		if !v.Settings.StartsServer() {
+		if !v.Spec().StartsServer() {
 			continue
 		}
 
-		serverBin := v.Settings.Cluster.ServerBin
+		serverBin := v.Spec().Cluster.ServerBin
 		if _, known := builds[serverBin]; !known {
 			path, build, err := findServer(ctx, serverBin, process.CurrentBuild(), targets)
 			if err != nil {
@@ -106,7 +106,7 @@ func (p *preparedRun) startPods(ctx context.Context, image string) (stop func() 
 	for i := range p.runner.Matrix.Variants {
 		v := &p.runner.Matrix.Variants[i]
 		v.Server = build.String()
-		maxNodes = max(maxNodes, v.Settings.Cluster.Nodes)
+		maxNodes = max(maxNodes, v.Spec().Cluster.Nodes)
 	}
 
 	run := p.runner.Run

@@ -57,7 +57,7 @@ func newShowCommand(targets *driver.Registry) *cobra.Command {
 // listTargetSettings lists the settings of a store that this program has added.
 func listTargetSettings(out io.Writer, name string, targets *driver.Registry) error {
 	system := targets.Lookup(name)
-	if system == nil || !system.IsOtherStore {
+	if system == nil || system.Supports.RaftkvSettings {
 		return cli.Usagef(`%q is not another store of this program; "show --fields" lists all settings`, name)
 	}
 	if system.Settings == nil {

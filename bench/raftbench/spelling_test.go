@@ -34,7 +34,7 @@ func (s spelling) meaning(t *testing.T) map[string]any {
 		meaning[fmt.Sprint("group ", i)] = g
 	}
 	for _, v := range m.Variants {
-		meaning[v.ID] = []any{v.Config, v.Settings.LoadConfig()}
+		meaning[v.ID] = []any{v.Config, v.Spec().Load}
 	}
 	return meaning
 }

@@ -40,8 +40,6 @@ type Servers struct {
 	Observe ObserveFunc
 	// State is nil if the nodes cannot hash their state.
 	State StateFunc
-	// HasStatus is true if the nodes respond to Cluster.Status, as those of raftkv do.
-	HasStatus bool
 }
 
 // Start starts the servers of the target or, in the external topology, attaches to those at

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"raftlab/bench/cluster"
 	"raftlab/bench/target"
 	"raftlab/kv/client"
 	"raftlab/kv/node"
@@ -13,12 +14,12 @@ import (
 // validate the system; [Registry.AddSystem] does.
 func FromSystem(system target.System) *Driver {
 	return &Driver{
-		Name:         system.Name,
-		Usage:        system.Usage,
-		Settings:     system.Settings,
-		Consistency:  system.Consistency,
-		IsOtherStore: true,
-		Backend:      systemBackend{system: &system},
+		Name:        system.Name,
+		Usage:       system.Usage,
+		Settings:    system.Settings,
+		Consistency: system.Consistency,
+		Supports:    Support{Topologies: []string{cluster.MultiProcess}},
+		Backend:     systemBackend{system: &system},
 	}
 }
 

@@ -11,14 +11,14 @@ import (
 // affects it.
 func (m *Matrix) isBaseline(v *Variant) bool {
 	fields := m.experiment.Baseline
-	baseline := v.Settings
+	baseline := v.settings
 	if len(fields) == 0 || fields.applyTo(&baseline) != nil {
 		return false
 	}
-	baseline = baseline.Effective()
+	baseline = baseline.effective()
 
 	differs := func(f Field) bool {
-		return v.uses(f.Key) && setting.InBytes(v.Settings.Get(f.Key)) != setting.InBytes(baseline.Get(f.Key))
+		return v.Uses(f.Key) && setting.InBytes(v.settings.Get(f.Key)) != setting.InBytes(baseline.Get(f.Key))
 	}
 	return !slices.ContainsFunc(fields, differs)
 }
@@ -31,7 +31,7 @@ func (m *Matrix) checkBaseline() error {
 		return nil
 	}
 
-	appliesToTarget := func(f Field) bool { return !m.Variants[0].Settings.isRaftkvOnly(f.Key) }
+	appliesToTarget := func(f Field) bool { return !m.Variants[0].settings.isRaftkvOnly(f.Key) }
 	if !slices.ContainsFunc(m.experiment.Baseline, appliesToTarget) {
 		return nil
 	}

@@ -44,7 +44,7 @@ func TestBuiltInSweepsSplitTheirValues(t *testing.T) {
 		unsplit := map[string]int{} // the number of such variants on each curve
 		exceedsValue := map[string]bool{}
 		for _, v := range mustExpand(t, e).Measured() {
-			s := &v.Settings
+			s := &v.settings
 			curve := fmt.Sprintln(name, s.Node.PeerTransport, s.Node.LinkDelay, s.Node.Codec, s.ValueSize)
 			largest := int64(max(s.ValueSize.Max(), s.LargeValueSize))
 			if s.Node.PeerTransport == transport.PeerTransportUnary {
@@ -68,7 +68,7 @@ func TestBuiltInSweepsSplitTheirValues(t *testing.T) {
 // A higher limit changes nothing unless the chunks grow with it.
 func TestMessageLimitUsesItsLimits(t *testing.T) {
 	for _, v := range mustExpand(t, mustLoad(t, "message-limit")).Variants {
-		assert.Equal(t, v.Settings.Node.MaxMessageSize, v.Settings.Node.ChunkSize, v.Name)
+		assert.Equal(t, v.settings.Node.MaxMessageSize, v.settings.Node.ChunkSize, v.Name)
 	}
 }
 
@@ -82,7 +82,7 @@ func TestLingeringBatchesCanFill(t *testing.T) {
 			continue
 		}
 		group := m.Design.GroupOf(v.ID).Baseline
-		fills := v.Settings.Node.BatchCount <= v.Settings.Load.Clients
+		fills := v.settings.Node.BatchCount <= v.settings.Load.Clients
 		canFill[group] = canFill[group] || fills
 	}
 	for group, ok := range canFill {
@@ -106,7 +106,7 @@ func TestBatchingComparesEveryStrategyInBothLoops(t *testing.T) {
 		isOpenLoop[v.Rate() > 0] = true
 	}
 	assert.Len(t, isOpenLoop, 2)
-	batching, _ := m.Variants[0].Settings.lookup("batching")
+	batching, _ := m.Variants[0].settings.lookup("batching")
 	require.NotEmpty(t, batching.Values)
 	for group, measured := range strategies {
 		assert.Subset(t, measured, batching.Values, group)
@@ -119,7 +119,7 @@ func TestEmulatedHardwareIsSimulated(t *testing.T) {
 	for _, name := range Names() {
 		isCheck := name == "throughput" || name == "chunk-size"
 		for _, v := range mustExpand(t, mustLoad(t, name)).Variants {
-			assert.Equal(t, v.Settings.EmulatesHardware() && !isCheck, v.IsSimulated(), "%s: %s", name, v.Name)
+			assert.Equal(t, v.spec.EmulatesHardware() && !isCheck, v.IsSimulated(), "%s: %s", name, v.Name)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"raftlab/bench/internal/experiment/arithmetic"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/option"
 	"raftlab/bench/internal/results/param"
@@ -89,8 +90,8 @@ func (m *Matrix) Changes(counters map[string]uint64) []Change {
 			add(s.Role, v.relaxedOption(options, s.Name, 1.0/limitFactor), false)
 		}
 	}
-	if v.Settings.Load.MaxClients == 0 { // otherwise the load adds clients itself
-		add(setting.RoleLoad, v.relaxed("clients", hardwareFactor), false)
+	if v.spec.Load.MaxClients == 0 { // otherwise the load adds clients itself
+		add(setting.RoleLoad, v.relaxed(param.Clients.Name, hardwareFactor), false)
 	}
 	return changes
 }
@@ -103,10 +104,10 @@ func (m *Matrix) Reversals() []Change {
 	options := results.OptionsOf(e.Presets)
 	var changes []Change
 	for _, f := range e.bySetting(e.Fixed) {
-		s, _ := v.Settings.lookup(f.Key)
+		s, _ := v.settings.lookup(f.Key)
 		usual := Field{Key: f.Key, Value: cmp.Or(e.Presets.replacedValue(f.Key), defaults.Get(setting.NameOf(f.Key)))}
 		isUsual := usual.Value == v.requested.settings.Get(f.Key) // and not f.Value, which may say "auto"
-		if e.Origins[f.Key] != FromFlag || s.Role != setting.RoleTuning || !v.uses(f.Key) || isUsual {
+		if e.Origins[f.Key] != FromFlag || s.Role != setting.RoleTuning || !v.Uses(f.Key) || isUsual {
 			continue
 		}
 		o, _ := options.For(f.Key, v.Config)
@@ -128,14 +129,14 @@ func (m *Matrix) StepsToward(c Change) []Change {
 	if c.Role != setting.RoleTuning || !ok {
 		return nil
 	}
-	changed = changed.Effective() // with the value that "auto" stands for
-	from, _ := param.NewField(key, v.Settings.Get(key)).Number()
+	changed = changed.effective() // with the value that "auto" stands for
+	from, _ := param.NewField(key, v.settings.Get(key)).Number()
 	to, _ := param.NewField(key, changed.Get(key)).Number()
 	if from == 0 || to == 0 {
 		return nil
 	}
 	stride := float64(limitFactor)
-	if s, _ := v.Settings.lookup(key); (to < from) != s.IsDuration() {
+	if s, _ := v.settings.lookup(key); (to < from) != s.IsDuration() {
 		stride = 1 / stride
 	}
 	nodes := strings.TrimPrefix(key, c.Name())
@@ -163,16 +164,16 @@ func hasCounted(s setting.Setting, counters map[string]uint64) bool {
 // keysOf returns the keys through which the named setting has an effect, on all nodes or on some.
 func (v *Variant) keysOf(name string) []string {
 	keys := append([]string{name}, v.PerNodeKeys(name)...)
-	return slices.DeleteFunc(keys, func(key string) bool { return !v.uses(key) })
+	return slices.DeleteFunc(keys, func(key string) bool { return !v.Uses(key) })
 }
 
 // relaxed applies [setting.Setting.Relaxed] to the named setting on each node.
 func (v *Variant) relaxed(name string, factor float64) Fields {
 	var fields Fields
 	for _, key := range v.keysOf(name) {
-		s, _ := v.Settings.lookup(key)
+		s, _ := v.settings.lookup(key)
 		if value := s.Relaxed(factor); value != "" {
-			fields = append(fields, Field{Key: key, Value: v.Settings.inGivenUnit(key, value)})
+			fields = append(fields, Field{Key: key, Value: v.settings.inGivenUnit(key, value)})
 		}
 	}
 	return fields
@@ -189,7 +190,7 @@ func (v *Variant) relaxedOption(options option.List, name string, factor float64
 	for _, f := range v.relaxed(name, factor) {
 		value := o.Clamp(param.NewField(f.Key, f.Value), v.Config)
 		for _, other := range o.Settings {
-			if key := other + strings.TrimPrefix(f.Key, name); v.uses(key) {
+			if key := other + strings.TrimPrefix(f.Key, name); v.Uses(key) {
 				fields = append(fields, Field{Key: key, Value: value})
 			}
 		}
@@ -201,14 +202,14 @@ func (v *Variant) relaxedOption(options option.List, name string, factor float64
 func (v *Variant) withStrategy(name, value string) Fields {
 	var fields Fields
 	for _, key := range v.keysOf(name) {
-		if v.Settings.Get(key) != value {
+		if v.settings.Get(key) != value {
 			fields = append(fields, Field{Key: key, Value: value})
 		}
 	}
-	if name == "chunking" && len(fields) > 0 {
+	if name == param.Chunking.Name && len(fields) > 0 {
 		size := setting.Size(transport.LookupChunking(value).SuggestedChunkSize)
-		if size > 0 && size < v.Settings.Node.ChunkSize {
-			fields = append(fields, Field{Key: "chunk-size", Value: size.String()})
+		if size > 0 && size < v.spec.Node.ChunkSize {
+			fields = append(fields, Field{Key: param.ChunkSize.Name, Value: size.String()})
 		}
 	}
 	return fields
@@ -217,18 +218,16 @@ func (v *Variant) withStrategy(name, value string) Fields {
 // mayExercise reports whether the load could tell the strategy in fields from the variant's. Counters at
 // zero do not rule that out, because batching=none, for example, never counts a batch.
 func (v *Variant) mayExercise(s setting.Setting, fields Fields, counters map[string]uint64) bool {
-	load := v.Settings.LoadConfig()
 	switch evidence := results.EvidenceOf(s.Evidence[0]); {
 	case hasCounted(s, counters):
 		return true
-	case evidence.IsRequired, evidence.NeedsWrites && !load.Writes():
+	case evidence.IsRequired, evidence.NeedsWrites && !v.spec.Load.Writes():
 		return false
 	case s.Evidence[0] == results.CounterCompressionSaved:
-		return v.Settings.isOn(s.Name) || v.Settings.isOn("value-compressibility")
+		return v.settings.isOn(s.Name) || v.spec.Load.Compressibility > 0
 	case evidence.SizeSetting != "" && len(counters) > 0:
-		limit, _ := setting.ParseSize(cmp.Or(fields.Map()[evidence.SizeSetting], v.Settings.Get(evidence.SizeSetting)))
-		_, largest := v.Settings.footprint().largestValue()
-		return largest >= limit
+		limit, _ := setting.ParseSize(cmp.Or(fields.Map()[evidence.SizeSetting], v.settings.Get(evidence.SizeSetting)))
+		return arithmetic.LargestValue(&v.spec.Load) >= limit
 	}
 	return true
 }
@@ -259,7 +258,8 @@ func (m *Matrix) WithChanges(changes []Change) (derived *Matrix, ids []string) {
 // is infeasible or unsafe, or leads to a variant that exists.
 func (m *Matrix) addChange(base Settings, change Change) string {
 	fields, changed, ok := m.withHeadroom(base, change.Fields)
-	if effective := changed.Effective(); !ok || effective.HasOversizedValues() {
+	spec := changed.Spec()
+	if !ok || arithmetic.HasOversizedValues(spec) {
 		return ""
 	}
 	axes, count := m.Axes, len(m.Variants)
@@ -268,7 +268,7 @@ func (m *Matrix) addChange(base Settings, change Change) string {
 			m.Axes = append(m.Axes, f.Key)
 		}
 	}
-	if m.add(&candidate{fields: fields, settings: changed}); len(m.Variants) == count {
+	if m.add(&candidate{fields: fields, settings: changed, spec: spec}); len(m.Variants) == count {
 		m.Axes = axes
 		return ""
 	}

@@ -31,7 +31,7 @@ func TestOpenLoopMayAddClientsUnlessTheyAreSet(t *testing.T) {
 		m, err := expandWith(t, fields[0], fields[1:]...)
 		require.NoError(t, err, arguments)
 		v := m.Measured()[0]
-		cfg := v.Settings.LoadConfig()
+		cfg := v.spec.Load
 		assert.Equal(t, want, clients{recorded: v.Config["clients"], first: cfg.Clients, max: cfg.MaxClients}, arguments)
 	}
 

@@ -18,7 +18,7 @@ import (
 
 func TestDeclarationsAreComplete(t *testing.T) {
 	defaults := DefaultSettings(NewRegistry())
-	conditions := slices.Sorted(maps.Keys(defaults.requirements()))
+	conditions := slices.Sorted(maps.Keys(requirementsOf(defaults.Spec())))
 	limitByCounter := map[string]string{}
 	assert.NoError(t, setting.ValidateTags(&new(Experiment).Measure))
 	for _, config := range defaults.structs() {

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"raftlab/bench/internal/experiment/arithmetic"
 	"raftlab/bench/internal/experiment/design"
 	"raftlab/bench/internal/results"
 )
@@ -34,8 +35,8 @@ func (m *Matrix) designFor(q design.Question) results.Design {
 	for _, v := range m.Measured() {
 		variants = append(variants, design.Variant{
 			Variant:     &v.Variant,
-			IgnoredAxes: slices.DeleteFunc(slices.Clone(m.Axes), v.uses),
-			RejectsLoad: v.Settings.HasOversizedValues(),
+			IgnoredAxes: slices.DeleteFunc(slices.Clone(m.Axes), v.Uses),
+			RejectsLoad: arithmetic.HasOversizedValues(v.spec),
 		})
 	}
 	return design.New(q, variants)

@@ -9,18 +9,16 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// diskDelays lists the disk-delay of each node of each variant, as a child process would see it.
+// diskDelays lists the disk-delay of each node of each variant.
 func diskDelays(t *testing.T, m *Matrix) string {
 	t.Helper()
 	var variants []string
 	for _, v := range m.Measured() {
-		child, err := new(m.Excerpt(v)).Matrix()
-		require.NoError(t, err)
-		settings := &child.Variants[0].Settings
-		assert.Equal(t, v.Config["disk-delay"], settings.Get("disk-delay"))
+		spec := v.Spec()
+		assert.Equal(t, v.Config["disk-delay"], spec.Node.DiskDelay.String())
 
 		var delays []string
-		for _, cfg := range settings.NodeConfigs() {
+		for _, cfg := range spec.NodeConfigs() {
 			delays = append(delays, cfg.DiskDelay.String())
 		}
 		variants = append(variants, fmt.Sprint(delays))

@@ -9,7 +9,9 @@
 // control that shows the level of noise. The matrix depends only on the experiment and its
 // overrides.
 //
-// [Settings.Driver] leads from each variant to the driver that runs it.
+// Names and text end here. Each [Variant] has a typed spec (package variant), which is all that the lab and the
+// studies read. Package arithmetic computes what follows from a spec, and package feasibility says why one cannot
+// be measured.
 //
 // # From a file to an experiment
 //
@@ -24,7 +26,7 @@
 // settings.go defines [Settings], which gets and sets each value by its name. pernode.go adds the
 // values of single nodes, and targets.go the settings of other stores. requirements.go says when a
 // setting has an effect. units.go keeps the unit that the user gave, and suggest.go words the error
-// for an unknown name.
+// for an unknown name. spec.go converts the settings to a spec.
 //
 // # From an experiment to a matrix
 //
@@ -32,17 +34,17 @@
 // through these steps:
 //
 //  1. It gets the values that the user left open: from a YCSB workload (workload.go), for simulated
-//     hardware (hardware.go), and to suit its value size and its rate (sizing.go).
-//  2. It is skipped if it cannot work (feasibility.go). footprint.go estimates the memory that it
-//     needs, and links.go what its network allows.
+//     hardware (simulated.go), and to suit its value size and its rate (sizing.go).
+//  2. It is skipped if it cannot work (package feasibility).
 //  3. The matrix as a whole is rejected if it would not measure what was asked for. The checks
-//     concern simulations (simulated.go), other stores (otherstores.go, subject.go), settings without
+//     concern simulations (simulated.go), other stores (support.go, subject.go), settings without
 //     an effect (unused.go), values that would be lost (given.go) and the baseline (baseline.go).
 //     tinylimit.go only warns.
 //  4. design.go asks package design which variants are compared with each other.
 //
 // # Using a matrix
 //
-// changes.go derives the variants that --explain tries, and evidence.go relates settings to the
-// counters that show their effect. excerpt.go packs one variant for another process.
+// changes.go derives the variants that --explain tries, and headroom.go keeps them from risking an oversized
+// message. evidence.go relates settings to the counters that show their effect. excerpt.go packs one variant for
+// another process.
 package experiment

@@ -41,7 +41,7 @@ func (m *Matrix) Evidence() map[string][]string {
 			continue
 		}
 		for i := range m.Variants {
-			for _, name := range m.Variants[i].Settings.changedBy(axis) {
+			for _, name := range m.Variants[i].settings.changedBy(axis) {
 				for _, counter := range evidence[name] {
 					if !slices.Contains(counters, counter) {
 						counters = append(counters, counter)
@@ -65,7 +65,7 @@ func (m *Matrix) evidenceOfOption(axis string, evidence map[string][]string) []s
 	for _, key := range options.SettingKeys(axis) {
 		own := evidence[setting.NameOf(key)]
 		switch {
-		case !slices.ContainsFunc(m.Variants, func(v Variant) bool { return v.uses(key) }):
+		case !slices.ContainsFunc(m.Variants, func(v Variant) bool { return v.Uses(key) }):
 		case len(own) == 0:
 			return nil
 		default:
@@ -81,10 +81,10 @@ func (s *Settings) changedBy(key string) []string {
 	without := *s
 	without.Cluster.PerNode = maps.Clone(s.Cluster.PerNode)
 	delete(without.Cluster.PerNode, key)
-	others := without.NodeConfigs()
+	others := without.Spec().NodeConfigs()
 
 	var names []string
-	for i, cfg := range s.NodeConfigs() {
+	for i, cfg := range s.Spec().NodeConfigs() {
 		otherSettings := setting.List(&others[i])
 		for j, field := range setting.List(&cfg) {
 			if field.String() != otherSettings[j].String() {

@@ -23,9 +23,23 @@ func TestExcerptKeepsTheSettings(t *testing.T) {
 
 		var x Excerpt
 		require.NoError(t, json.Unmarshal(encoded, &x))
-		decoded, err := x.Matrix()
-		require.NoError(t, err)
-		assert.Equal(t, m.Variants[0].Settings, decoded.Variants[0].Settings, fixed)
+		assert.Equal(t, m.Variants[0].Spec(), x.Matrix().Variants[0].Spec(), fixed)
+		x.Experiment.targets = e.targets
 		assert.Equal(t, *e, x.Experiment, fixed)
 	}
+}
+
+func TestCallersCannotChangeAVariant(t *testing.T) {
+	const fixed = `value-size: 100-200, link-delay@3: 1ms, events: "kill leader at 10ms"`
+	m, err := expandFixed(t, fixed)
+	require.NoError(t, err)
+	spec := m.Variants[0].Spec()
+	spec.Load.Keys++
+	clear(spec.Load.ValueSizes)
+	clear(spec.Cluster.PerNode)
+	clear(spec.Events)
+
+	untouched, err := expandFixed(t, fixed)
+	require.NoError(t, err)
+	assert.Equal(t, untouched.Variants[0].Spec(), m.Variants[0].Spec())
 }

@@ -6,6 +6,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/experiment/arithmetic"
+	"raftlab/bench/internal/experiment/variant"
 	"raftlab/kv/setting"
 )
 
@@ -47,19 +49,19 @@ func TestValuesAboveTheMaximumRequestSize(t *testing.T) {
 }
 
 func TestSizingWithLargeValues(t *testing.T) {
-	settingsOf := func(fixed string) *Settings {
+	specOf := func(fixed string) *variant.Spec {
 		m, err := expandFixed(t, fixed)
 		require.NoError(t, err)
-		return &m.Variants[0].Settings
+		return m.Variants[0].Spec()
 	}
 	// By default, the data set shrinks to about maxDataSize, but the clients remain.
-	scaled := settingsOf("large-value-size: 4MiB")
-	assert.InEpsilon(t, maxDataSize, float64(scaled.footprint().dataSize()), 0.1)
+	scaled := specOf("large-value-size: 4MiB")
+	assert.InEpsilon(t, maxDataSize, float64(arithmetic.DataSize(&scaled.Load, scaled.Load.Keys)), 0.1)
 	assert.Equal(t, DefaultSettings(targets).Load.Clients, scaled.Load.Clients)
 
 	// 100 of 10,000 keys are large, but few of the 1,000 clients have a large value at any time.
-	_, without := settingsOf("keys: 10000, clients: 1000").LocalNodes()
-	_, with := settingsOf("keys: 10000, clients: 1000, large-value-size: 4MiB").LocalNodes()
+	without := arithmetic.LocalMemory(specOf("keys: 10000, clients: 1000")) / 3
+	with := arithmetic.LocalMemory(specOf("keys: 10000, clients: 1000, large-value-size: 4MiB")) / 3
 	assert.Greater(t, with-without, setting.Size(400<<20))
 	assert.Less(t, with-without, setting.Size(1<<30))
 }

@@ -66,7 +66,7 @@ func TestEveryClampHasAReason(t *testing.T) {
 			if s.Set(field.Name, value) != nil {
 				continue
 			}
-			isChanged := new(s.Effective()).Get(field.Name) != s.Get(field.Name)
+			isChanged := new(s.effective()).Get(field.Name) != s.Get(field.Name)
 			assert.Equal(t, isChanged, s.clampReason(field.Name) != "", "%s=%s", field.Name, value)
 		}
 	}

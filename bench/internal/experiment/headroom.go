@@ -3,59 +3,25 @@ package experiment
 import (
 	"slices"
 
+	"raftlab/bench/internal/experiment/arithmetic"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/param"
-	"raftlab/kv/node"
 	"raftlab/kv/setting"
-	"raftlab/transport"
 )
 
 // This file keeps the changes of --explain within the rules of "An oversized message" in docs/tuning.md. A trial
 // cannot tell whether a change breaks them, because appends grow to their limit only once a follower has a backlog.
 
-// appendLimits are the settings of the write path that decide whether a full append fits into a message.
-type appendLimits struct {
-	isSplit     bool
-	messageSize setting.Size
-	size        setting.Size
-	count       int
-}
-
-func (s *Settings) appendLimits() appendLimits {
-	path := s.WritePath()
-	return appendLimits{
-		isSplit:     path.ChunkingStrategy().SplitsAppends(),
-		messageSize: path.MaxMessageSize,
-		size:        path.AppendSize,
-		count:       path.AppendCount,
-	}
-}
-
-// maxSize returns the largest safe value of append-size if appends are not split.
-func (l appendLimits) maxSize() setting.Size {
-	return setting.Size(transport.FittingAppendSize(int(l.messageSize)))
-}
-
-// fitsAppends reports whether appends are split, or else kept within a message by their size or their count.
-func (s *Settings) fitsAppends() bool {
-	l := s.appendLimits()
-	_, largest := s.footprint().largestValue()
-	entrySize := float64(largest) + entryOverhead + float64(s.footprint().extraKeySize())
-	countsCommands := l.count > 0 && s.Uses(param.AppendCount.Name) && s.WritePath().Packing != node.PackingPacked
-	return l.isSplit || l.size <= l.maxSize() || countsCommands && float64(l.count)*entrySize <= float64(l.messageSize)
-}
-
-// fitsChunks reports whether a chunk fits into a message. raftkv shortens one that does not, but a library would not.
-func (s *Settings) fitsChunks() bool {
-	path := s.WritePath()
-	return path.ChunkSize <= path.MaxMessageSize
+// limitsOf returns the limits of messages that the settings have.
+func limitsOf(s *Settings) arithmetic.MessageLimits {
+	return arithmetic.MessageLimitsOf(s.Spec(), s.Uses(param.AppendCount.Name))
 }
 
 // FitsAppends reports whether every append fits into a message after a change of the first variant, whatever
 // the backlog of a follower.
 func (m *Matrix) FitsAppends(c Change) bool {
 	_, changed, ok := m.withHeadroom(m.Variants[0].requested.settings, c.Fields)
-	return ok && changed.fitsAppends()
+	return ok && limitsOf(&changed).AppendsFit()
 }
 
 // withHeadroom returns the fields with which to try a change, and the settings that result. Unless appends are split,
@@ -66,13 +32,13 @@ func (m *Matrix) withHeadroom(base Settings, fields Fields) (safe Fields, change
 	if err != nil {
 		return nil, changed, false
 	}
-	before, after := base.appendLimits(), changed.appendLimits()
+	before, after := limitsOf(&base), limitsOf(&changed)
 	safe = slices.Clone(fields)
-	if !after.isSplit && after.size > after.maxSize() {
-		fitting := Fields{{Key: param.AppendSize.Name, Value: after.maxSize().String()}}
+	if !after.SplitsAppends && after.AppendSize > after.MaxAppendSize() {
+		fitting := Fields{{Key: param.AppendSize.Name, Value: after.MaxAppendSize().String()}}
 		isOption := results.OptionsOf(m.experiment.Presets).Allows(fitting.Map(), changed.Map())
 		isSet := fields.hasOnAnyNode(param.AppendSize.Name)
-		if !isSet && isOption && after.messageSize > before.messageSize && !changed.fitsAppends() {
+		if !isSet && isOption && after.MessageSize > before.MessageSize && !after.AppendsFit() {
 			safe = append(safe, fitting...)
 		}
 		for i, f := range safe {
@@ -81,12 +47,14 @@ func (m *Matrix) withHeadroom(base Settings, fields Fields) (safe Fields, change
 			}
 		}
 		changed, err = m.experiment.applyChange(base, safe)
+		after = limitsOf(&changed)
 	}
 	// A baseline may break a rule itself, which is no reason to withhold the changes of other settings.
-	breaksAppends := !changed.fitsAppends() && changed.appendLimits() != before
-	breaksChunks := !changed.fitsChunks() && base.fitsChunks()
+	breaksAppends := !after.AppendsFit() && after.AppendLimits != before.AppendLimits
+	// raftkv shortens a chunk that exceeds the limit, but a library would not.
+	breaksChunks := after.ChunkSize > after.MessageSize && before.ChunkSize <= before.MessageSize
 	// A chunk as large as the limit leaves no room for its header.
-	fillsMessage := !after.isSplit && fields.hasOnAnyNode(param.ChunkSize.Name) &&
-		changed.WritePath().ChunkSize >= after.messageSize
+	fillsMessage := !after.SplitsAppends && fields.hasOnAnyNode(param.ChunkSize.Name) &&
+		after.ChunkSize >= after.MessageSize
 	return safe, changed, err == nil && !breaksAppends && !breaksChunks && !fillsMessage
 }

@@ -270,7 +270,7 @@ func TestExpandProperties(t *testing.T) {
 			require.Equal(t, fmt.Sprintf("v%02d", i+1), v.ID)
 			require.False(t, names[v.Name], "two variants are named %s", v.Name)
 			names[v.Name] = true
-			settings := fmt.Sprint(v.Settings.Map())
+			settings := fmt.Sprint(v.settings.Map())
 			require.Empty(t, nameBySettings[settings], "%s is identical to another variant", v.Name)
 			nameBySettings[settings] = v.Name
 
@@ -285,7 +285,7 @@ func TestExpandProperties(t *testing.T) {
 
 // requireConsistent checks that a variant is valid and agrees with its role, its Params and --set.
 func requireConsistent(t *rapid.T, v *Variant, override Field) {
-	cfg := v.Settings.Node
+	cfg := v.settings.Node
 	cfg.ID = 1
 	require.NoError(t, cfg.Validate(), v.Name)
 
@@ -294,7 +294,7 @@ func requireConsistent(t *rapid.T, v *Variant, override Field) {
 	}
 	// A setting may differ from --set only if it has no effect, and then it is not among the Params.
 	if _, isParam := v.Params[override.Key]; isParam && v.Role == results.RoleMeasured {
-		require.Equal(t, override.Value, v.Settings.Get(override.Key), "%s of %s", override.Key, v.Name)
+		require.Equal(t, override.Value, v.settings.Get(override.Key), "%s of %s", override.Key, v.Name)
 	}
 }
 

@@ -2,11 +2,10 @@ package experiment
 
 import (
 	"math/rand/v2"
-	"slices"
 	"time"
 
 	"raftlab/bench/internal/load"
-	"raftlab/bench/internal/results/eventscript"
+	"raftlab/bench/internal/results/param"
 	"raftlab/kv/setting"
 )
 
@@ -101,8 +100,8 @@ func (m *Measure) Extend(warmup, duration time.Duration) {
 func (e *Experiment) FitWindowToEvents() {
 	var end time.Duration
 	fits := true
-	for _, fields := range e.combinations() {
-		script, _ := eventscript.Parse(slices.Concat(e.Fixed, fields).Map()["events"]) // Expand reports the error
+	for _, values := range e.requestedValues() {
+		script := param.Events.Of(values)
 		fits = fits && script.ValidateWindow(e.Measure.Duration) == nil
 		for _, step := range script {
 			end = max(end, step.At+step.Duration)

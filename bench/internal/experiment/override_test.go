@@ -85,8 +85,8 @@ choose by ops/s: v01 v02, against v01, control v05
 choose by ops/s: v03 v04, against v03, control v06
 `
 	assert.Equal(t, want, formatMatrix(m)+formatDesign(m))
-	assert.Equal(t, "new/raftkv", m.Variants[1].Settings.Cluster.ServerBin)
-	assert.True(t, m.Variants[1].Settings.StartsServer())
+	assert.Equal(t, "new/raftkv", m.Variants[1].settings.Cluster.ServerBin)
+	assert.True(t, m.Variants[1].spec.StartsServer())
 }
 
 // --vary makes its first value the baseline, except for workload settings.

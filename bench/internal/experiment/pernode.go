@@ -5,11 +5,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/results"
-	"raftlab/kv/node"
+	"raftlab/bench/internal/results/param"
 	"raftlab/kv/setting"
 )
 
@@ -17,79 +16,6 @@ import (
 // are in Settings.Cluster.PerNode, which copies of the settings share, so it is replaced to change it.
 
 const needsLeadership = "an event that changes the leader, because it applies only to followers, which do not use it"
-
-// ClusterConfig returns the configuration of the cluster, including the settings of its nodes. It omits
-// those for nodes that only a larger variant has.
-func (s *Settings) ClusterConfig() *cluster.Config {
-	cfg := s.Cluster
-	if len(cfg.PerNode) > 0 {
-		cfg.PerNode = map[string]string{}
-	}
-	for key, value := range s.Cluster.PerNode {
-		if fitted, applies := cfg.FitKey(key); applies {
-			cfg.PerNode[fitted] = value
-		}
-	}
-	cfg.Node = s.Node
-	if s.underived != nil {
-		cfg.Node = *s.underived
-	}
-	return &cfg
-}
-
-// NodeConfigs returns the effective settings of each node, in the order of their IDs.
-func (s *Settings) NodeConfigs() []node.Config {
-	c := s.ClusterConfig()
-	var configs []node.Config
-	for i := range c.Nodes {
-		configs = append(configs, c.NodeConfig(uint64(i)+1).Effective())
-	}
-	return configs
-}
-
-// WritePath returns the effective settings that a write meets until the leader changes. They are those
-// of the leader, with the lowest max-message-size of any node, and the link and the disk that the
-// fastest quorum waits for.
-func (s *Settings) WritePath() node.Config {
-	if len(s.Cluster.PerNode) == 0 {
-		return s.Node.Effective()
-	}
-	c := s.ClusterConfig()
-	path := c.NodeConfig(cluster.FirstLeader).Effective()
-	var links []node.Config
-	var diskDelays []time.Duration
-	var diskBandwidths []setting.Rate
-	for id := uint64(cluster.FirstLeader + 1); id <= uint64(c.Nodes); id++ {
-		path.MaxMessageSize = min(path.MaxMessageSize, c.NodeConfig(id).MaxMessageSize)
-		diskDelays = append(diskDelays, c.NodeConfig(id).DiskDelay)
-		diskBandwidths = append(diskBandwidths, c.NodeConfig(id).DiskBandwidth)
-		links = append(links, c.LinkConfig(cluster.FirstLeader, id))
-	}
-	if len(links) == 0 {
-		return path
-	}
-
-	slices.SortFunc(links, func(a, b node.Config) int {
-		return cmp.Or(cmp.Compare(a.LinkDelay, b.LinkDelay), fastestFirst(LinkCapacity(a), LinkCapacity(b)))
-	})
-	slices.Sort(diskDelays)
-	slices.SortFunc(diskBandwidths, fastestFirst)
-	last := c.Nodes/2 - 1 // the follower that completes the quorum
-	path.DiskDelay = max(path.DiskDelay, diskDelays[last])
-	path.DiskBandwidth = slices.MaxFunc([]setting.Rate{path.DiskBandwidth, diskBandwidths[last]}, fastestFirst)
-	path.LinkDelay = links[last].LinkDelay
-	path.LinkJitter = links[last].LinkJitter
-	path.LinkBandwidth = links[last].LinkBandwidth
-	path.LinkLoss = links[last].LinkLoss
-	path.TCPBuffer = links[last].TCPBuffer
-	return path
-}
-
-// fastestFirst orders bandwidths, of which 0 is unlimited.
-func fastestFirst(a, b setting.Rate) int {
-	const unlimited = 1 << 62
-	return cmp.Compare(cmp.Or(b, unlimited), cmp.Or(a, unlimited))
-}
 
 func (s *Settings) perNodeKeys() []string { return slices.Sorted(maps.Keys(s.Cluster.PerNode)) }
 
@@ -110,7 +36,7 @@ func (s *Settings) lookupPerNode(key string) (setting.Setting, error) {
 		err = field.Set(shared.String())
 	}
 	if field.AllowsAuto && field.String() == "0" && s.underived != nil {
-		cfg = s.ClusterConfig().ConfigsWith(key)[0].Effective()
+		cfg = s.Spec().Cluster.ConfigsWith(key)[0].Effective()
 	}
 	return field, err
 }
@@ -145,12 +71,12 @@ func (s *Settings) unmetOnAllNodes(key string) string {
 	even := *s
 	even.Cluster.PerNode = nil
 	var unmet string
-	for i, cfg := range s.ClusterConfig().ConfigsWith(key) { // in the order of the IDs
+	for i, cfg := range s.Spec().Cluster.ConfigsWith(key) { // in the order of the IDs
 		even.Node = cfg
 		own := even.UnmetRequirement(name)
 		isLeader := appliesToLeader && i == 0
 		// Even a follower does not start with a chunk-size above its max-message-size.
-		avoidsConflict := name == "chunk-size" && s.Node.ChunkSize > cfg.MaxMessageSize
+		avoidsConflict := name == param.ChunkSize.Name && s.Node.ChunkSize > cfg.MaxMessageSize
 		switch {
 		case own != "":
 			unmet = cmp.Or(unmet, own)
@@ -171,7 +97,7 @@ func checkNamedNodes(candidates []candidate) error {
 	for i := range candidates {
 		s := &candidates[i].settings
 		for key := range s.Cluster.PerNode {
-			if s.startsNodes() && (largest[key] == nil || s.Cluster.Nodes > largest[key].Nodes) {
+			if s.Spec().ConfiguresNodes() && (largest[key] == nil || s.Cluster.Nodes > largest[key].Nodes) {
 				largest[key] = &s.Cluster
 			}
 		}
@@ -182,16 +108,6 @@ func checkNamedNodes(candidates []candidate) error {
 		}
 	}
 	return nil
-}
-
-// unsupportedPerNodeReason says why the servers cannot have settings that differ between them. It
-// returns "" if they can, or have none.
-func (s *Settings) unsupportedPerNodeReason() string {
-	if len(s.Cluster.PerNode) == 0 || s.startsNodes() {
-		return ""
-	}
-	key := s.perNodeKeys()[0]
-	return fmt.Sprintf("%s=%s requires %s; remove --endpoints", key, s.Get(key), needsManagedNodes)
 }
 
 // fingerprintOf returns a text that is equal for variants whose settings have the same values, even if

@@ -8,6 +8,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/experiment/arithmetic"
 )
 
 // expandLines expands an experiment whose lines are separated by semicolons.
@@ -130,8 +132,8 @@ func TestSmallerClusterKeepsTheSettingsOfItsOwnNodes(t *testing.T) {
 		require.NoError(t, err, key)
 		require.Len(t, m.Measured(), 2, key)
 		assert.Empty(t, m.Skipped, key)
-		assert.Equal(t, want, fmt.Sprint(m.Variants[0].Settings.ClusterConfig().PerNode), key)
-		assert.Equal(t, map[string]string{key: "1ms"}, m.Variants[1].Settings.ClusterConfig().PerNode)
+		assert.Equal(t, want, fmt.Sprint(m.Variants[0].spec.Cluster.PerNode), key)
+		assert.Equal(t, map[string]string{key: "1ms"}, m.Variants[1].spec.Cluster.PerNode)
 	}
 
 	for _, source := range []string{
@@ -146,7 +148,7 @@ func TestSmallerClusterKeepsTheSettingsOfItsOwnNodes(t *testing.T) {
 func TestEachNodeDerivesItsOwnDefaults(t *testing.T) {
 	m, err := expandLines("fixed: {max-message-size@3: 64KiB, inflight-bytes@1: 2MiB}")
 	require.NoError(t, err)
-	configs := m.Variants[0].Settings.NodeConfigs()
+	configs := m.Variants[0].spec.NodeConfigs()
 	assert.Equal(t, "1MiB", configs[0].AppendSize.String())
 	assert.Equal(t, "16MiB", configs[2].AppendSize.String())
 	assert.Equal(t, "1MiB", configs[0].ChunkSize.String())
@@ -159,7 +161,7 @@ func TestWritePathLeadsToTheNearestQuorum(t *testing.T) {
 		m, err := expandLines(strings.ReplaceAll(
 			"fixed: {nodes: 5, storage: wal, link-delay@N: 40ms, disk-delay@N: 40ms, disk-bandwidth@N: 5MB/s}", "N", nodes))
 		require.NoError(t, err)
-		path := m.Variants[0].Settings.WritePath()
+		path := arithmetic.WritePath(m.Variants[0].spec)
 		assert.Equal(t, want, path.LinkDelay, nodes)
 		assert.Equal(t, want, path.DiskDelay, nodes)
 		assert.Equal(t, want > 0, path.DiskBandwidth > 0, nodes)

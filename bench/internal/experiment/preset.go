@@ -179,9 +179,9 @@ func (m *Matrix) Presets() Presets {
 
 // varies reports whether the experiment's variants differ in a setting. An axis may have only one value.
 func (e *Experiment) varies(key string) bool {
-	values := map[string]bool{}
-	for _, fields := range e.combinations() {
-		values[slices.Concat(e.Fixed, fields).Map()[key]] = true
+	distinct := map[string]bool{}
+	for _, values := range e.requestedValues() {
+		distinct[values[key]] = true
 	}
-	return len(values) > 1
+	return len(distinct) > 1
 }

@@ -11,7 +11,7 @@ func TestCatchUpTriesAppendsWithinTheLimit(t *testing.T) {
 	fits := map[string][]bool{} // by link
 	for _, v := range mustExpand(t, mustLoad(t, "catch-up")).Measured() {
 		if v.Config["chunking"] == "none" {
-			link, cfg := v.Config["link-delay"], v.Settings.Node
+			link, cfg := v.Config["link-delay"], v.settings.Node
 			fits[link] = append(fits[link], cfg.AppendSize > 0 && cfg.AppendSize < cfg.MaxMessageSize)
 		}
 	}
@@ -25,7 +25,7 @@ func TestCatchUpTriesAppendsWithinTheLimit(t *testing.T) {
 // its p99 needs, and a limited one must outpace the writes.
 func TestSnapshotExperimentHasMeasurableTransfers(t *testing.T) {
 	for _, v := range mustExpand(t, mustLoad(t, "snapshot")).Measured() {
-		s := &v.Settings
+		s := &v.settings
 		valueSize := float64(s.ValueSize.Max())
 		data := float64(s.Load.Keys) * valueSize
 		writes := s.Load.Rate * valueSize

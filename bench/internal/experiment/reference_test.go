@@ -193,7 +193,7 @@ func referenceRequirements(s setting.Setting) string {
 		}
 		all = append(all, "`"+prefix+strings.ReplaceAll(needs, ",", "` or `"+prefix)+"`")
 	}
-	r, hasCondition := new(DefaultSettings(targets)).requirements()[s.When]
+	r, hasCondition := requirementsOf(new(DefaultSettings(targets)).Spec())[s.When]
 	// The introduction says once that the settings of nodes don't apply to a running cluster.
 	_, isNodeSetting := setting.Lookup(new(node.Config), s.Name)
 	isGeneral := r.description == needsManagedNodes || isNodeSetting && r.description == needsManagedCluster

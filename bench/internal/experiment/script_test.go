@@ -9,6 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/experiment/feasibility"
+	"raftlab/bench/internal/experiment/variant"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/eventscript"
 	"raftlab/kv/node"
@@ -22,14 +24,17 @@ func TestInvalidScriptIsAUsageError(t *testing.T) {
 
 // Every action is feasible with a WAL. Without one, exactly those that need a disk are rejected.
 func TestActionConformance(t *testing.T) {
-	cfg := &cluster.Config{Topology: cluster.MultiProcess, Nodes: 5}
+	reasonWith := func(script eventscript.Script, storage string) string {
+		cfg := cluster.Config{Topology: cluster.MultiProcess, Nodes: 5}
+		return feasibility.EventReason(&variant.Spec{Cluster: cfg, Node: node.Config{Storage: storage}, Events: script})
+	}
 	example := strings.NewReplacer("NODE", "follower", "TIME", "1s")
 	for _, action := range eventscript.Actions() {
 		script, err := eventscript.Parse("kill 5 at 0s; " + example.Replace(action.Forms()[0]))
 		require.NoError(t, err)
-		assert.Empty(t, infeasibleEventReason(script, cfg, node.StorageWAL))
-		needsDisk := action.Resource() == eventscript.Disk || action.Course() == eventscript.RestartsNode
-		reason := infeasibleEventReason(script, cfg, node.StorageMemory)
+		assert.Empty(t, reasonWith(script, node.StorageWAL))
+		needsDisk := action.ChangesDisk() || action.RestartsNode()
+		reason := reasonWith(script, node.StorageMemory)
 		assert.Equal(t, needsDisk, strings.Contains(reason, "requires storage=wal"), "%s: %q", action, reason)
 	}
 }
@@ -63,7 +68,7 @@ func TestInfeasiblePlans(t *testing.T) {
 		{
 			source: "fixed: {topology: kubernetes, events: kill leader at 1s}",
 			want: noVariant + "topology=kubernetes supports only the events " +
-				"partition, slow, stall-disk, reconnect and transfer-leadership",
+				"partition, slow, stall-disk, transfer-leadership and reconnect",
 		},
 		{
 			source: "fixed: {nodes: 1, events: transfer-leadership at 1s}",

@@ -173,13 +173,11 @@ func TestCores(t *testing.T) {
 		for _, v := range m.Measured() {
 			recorded = append(recorded, v.Cores())
 			if !v.IsSimulated() {
-				assert.False(t, v.Settings.Cluster.HasCPUs(), flags)
+				assert.False(t, v.settings.Cluster.HasCPUs(), flags)
 				assert.NotContains(t, v.Config, "cores", flags)
 				continue
 			}
-			child, err := new(m.Excerpt(v)).Matrix()
-			require.NoError(t, err, flags)
-			assert.InDelta(t, v.Cores()[2], child.Variants[0].Settings.Cluster.CoresOf(3), 0, flags)
+			assert.InDelta(t, v.Cores()[2], v.Spec().Cluster.CoresOf(3), 0, flags)
 		}
 		assert.Equal(t, want, fmt.Sprint(recorded), flags)
 	}

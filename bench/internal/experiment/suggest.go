@@ -45,3 +45,28 @@ func unknownSettingError(name string, all []setting.Setting) error {
 	}
 	return fmt.Errorf("unknown setting %q; the settings are %s", name, strings.Join(known, ", "))
 }
+
+// runtimeSettings holds the settings that take the place of the Go runtime's environment variables.
+var runtimeSettings = map[string]string{"GOGC": "gogc", "GOMAXPROCS": "gomaxprocs", "GOMEMLIMIT": "memory-limit"}
+
+// EquivalentFlags returns the flags that pass environment variables of the form NAME=VALUE on to the servers.
+// It omits a variable if their target has no such setting, or does not accept the value.
+func (v *Variant) EquivalentFlags(variables []string) string {
+	s := &v.settings
+	var flags []string
+	for _, variable := range variables {
+		name, value, _ := strings.Cut(variable, "=")
+		key, ok := runtimeSettings[name]
+		if !ok || !s.Uses(key) {
+			continue
+		}
+		changed, err := s.With(Field{Key: key, Value: value})
+		if err != nil {
+			continue
+		}
+		if field, err := changed.Lookup(key); err == nil && field.Validate() == nil {
+			flags = append(flags, "--set "+key+"="+field.String())
+		}
+	}
+	return strings.Join(flags, " ")
+}

@@ -106,7 +106,7 @@ func TestSystemSettings(t *testing.T) {
 	m := mustExpand(t, parse(t, "name: x\nfixed: {topology: multi-process, target: mystore}\nvary: {shards: [8, 16]}\n"))
 	require.Len(t, m.Measured(), 2)
 	for i, shards := range []int{8, 16} {
-		assert.Equal(t, &storeSettings{Shards: shards}, m.Variants[i].Settings.SystemSettings())
+		assert.Equal(t, &storeSettings{Shards: shards}, m.Variants[i].spec.Client.SystemSettings)
 		assert.NotContains(t, m.Variants[i].Config, "batching")
 		assert.Contains(t, m.Variants[i].Config, "nodes")
 		assert.Equal(t, "a map", m.Variants[i].TargetUsage)
@@ -141,7 +141,7 @@ func TestSystemsShareSettingNames(t *testing.T) {
 	} {
 		e := parse(t, "name: x\nfixed: {shards: 5, gomaxprocs: 7}\n")
 		require.NoError(t, e.Set("target", system))
-		assert.Equal(t, want, mustExpand(t, e).Variants[0].Settings.SystemSettings())
+		assert.Equal(t, want, mustExpand(t, e).Variants[0].spec.Client.SystemSettings)
 	}
 	assert.Equal(t, &settings{Shards: 2}, defaults, "the registered defaults were modified")
 }

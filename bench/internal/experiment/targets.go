@@ -8,11 +8,12 @@ import (
 
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/driver/builtin"
+	"raftlab/bench/internal/results/param"
 	"raftlab/kv/setting"
 )
 
 // commonSettings are the settings of the cluster, the nodes and the clients that apply to every store.
-var commonSettings = []string{"nodes", "storage", "topology", "conns"}
+var commonSettings = []string{param.Nodes.Name, param.Storage.Name, param.Topology.Name, param.Conns.Name}
 
 // NewRegistry returns a registry with raftkv, to which other stores can be added.
 func NewRegistry() *driver.Registry {
@@ -28,7 +29,7 @@ func NewRegistry() *driver.Registry {
 // withTargets fills in the allowed values and the help text of the target setting. It returns other
 // settings unchanged.
 func withTargets(field setting.Setting, targets *driver.Registry) setting.Setting {
-	if field.Name != "target" {
+	if field.Name != param.Target.Name {
 		return field
 	}
 	var descriptions []string

@@ -56,7 +56,7 @@ func (m *Matrix) checkUsed(candidates []candidate, key, value string) error {
 			origin, key, value, s.Target)
 	case isMistake:
 		return results.Usagef("%s%s=%s has no effect without %s", origin, key, value, s.UnmetRequirement(key))
-	case s.Driver().IsOtherStore && !e.IsExplicit(key):
+	case !s.driver().Supports.RaftkvSettings && !e.IsExplicit(key):
 		// A built-in experiment sets this for raftkv, which is of no interest to this user.
 	default:
 		m.skip(map[string]string{key: value}, "no effect without "+s.UnmetRequirement(key))

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/experiment/arithmetic"
 	"raftlab/bench/internal/results"
 )
 
@@ -27,7 +28,7 @@ func TestWorkloadsHaveTheirOperations(t *testing.T) {
 		m := mustExpand(t, e)
 		assert.Empty(t, m.Warnings.Strings())
 		for _, v := range m.Variants {
-			cfg := v.Settings.LoadConfig()
+			cfg := v.spec.Load
 			assert.Equal(t, []int{1000, 1000, 23}, []int{cfg.Keys, cfg.ValueSize, int(cfg.KeySize)})
 			if v.Role == results.RoleMeasured {
 				assert.Equal(t, types, v.OperationTypes(), workload)
@@ -74,8 +75,7 @@ func TestMemoryIncludesInserts(t *testing.T) {
 	memory := func(duration time.Duration) float64 {
 		e := parse(t, "name: x\nfixed: {op: insert, rate: 1000, value-size: 10KiB}")
 		e.Measure.Duration = duration
-		_, perNode := mustExpand(t, e).Variants[0].Settings.LocalNodes()
-		return float64(perNode)
+		return float64(arithmetic.LocalMemory(mustExpand(t, e).Variants[0].spec)) / 3
 	}
 	assert.InEpsilon(t, 10*1000*10240, memory(11*time.Second)-memory(time.Second), 0.05)
 }

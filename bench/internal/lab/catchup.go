@@ -15,7 +15,7 @@ const catchUpInterval = lag.StayTime / 10
 // endsAtCatchUp reports whether the window of a job ends as soon as its events are over and its nodes
 // have caught up. The window of the batch is then only a limit.
 func (p *Planner) endsAtCatchUp(b *Batch, j Job) bool {
-	isJudged := j.Focus == results.FocusCatchUpTime && j.Variant.Settings.Events.HasCatchUp()
+	isJudged := j.Focus == results.FocusCatchUpTime && j.Variant.Spec().Events.HasCatchUp()
 	return isJudged && !p.experiment.Measure.DurationRange.IsFixed() && b.Policy.Lengths != EqualLengths
 }
 

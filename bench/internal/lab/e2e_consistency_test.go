@@ -102,7 +102,9 @@ func TestTrialsThatFailAreVerified(t *testing.T) {
 				"measure: {warmup: " + c.warmup + ", duration: 1s, repetitions: 1, profile-duration: 0s}\n"
 			run := execute(t, source, func(o *options) {
 				o.Verify = true
-				o.matrix.Variants[0].Settings.Events = plan
+				x := o.matrix.Excerpt(&o.matrix.Variants[0])
+				x.Spec.Events = plan
+				o.matrix = x.Matrix()
 			})
 			trial := &run.Trials[0]
 			require.NotEqual(t, results.OutcomeOK, trial.Outcome)

@@ -172,7 +172,7 @@ func TestKeysAreLoweredForARate(t *testing.T) {
 		m, err := experiment.Expand(e)
 		require.NoError(t, err)
 		for _, v := range m.Variants {
-			assert.Equal(t, c.wantKeys, v.Settings.Load.Keys, c.fields)
+			assert.Equal(t, c.wantKeys, v.Spec().Load.Keys, c.fields)
 		}
 		assert.Equal(t, c.wantKeys == 1500, len(m.Warnings.Strings()) == 1, "%q", m.Warnings.Strings())
 	}

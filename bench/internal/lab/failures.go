@@ -9,6 +9,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/experiment/arithmetic"
+	"raftlab/bench/internal/experiment/variant"
 	"raftlab/bench/internal/lab/testbed"
 	"raftlab/bench/internal/results"
 )
@@ -44,12 +46,12 @@ func (f *failures) checkAll() error {
 }
 
 // limitOf returns the limit that explains the error of a trial, or nil.
-func limitOf(s *experiment.Settings, err error) *results.Limit {
+func limitOf(s *variant.Spec, err error) *results.Limit {
 	if stall, ok := errors.AsType[*testbed.StallError](err); ok {
 		return &results.Limit{Kind: results.LimitStalls, Bytes: stall.Limit, AppendSize: stall.AppendSize}
 	}
-	if s.HasOversizedValues() && status.Code(err) == codes.InvalidArgument {
-		return &results.Limit{Kind: results.LimitRejectsValues, Bytes: s.MaxValueSize()}
+	if arithmetic.HasOversizedValues(s) && status.Code(err) == codes.InvalidArgument {
+		return &results.Limit{Kind: results.LimitRejectsValues, Bytes: uint64(arithmetic.MaxValueSize(s))}
 	}
 	return nil
 }

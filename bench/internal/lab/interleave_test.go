@@ -127,7 +127,7 @@ func TestScheduleRound(t *testing.T) {
 		trials = append(trials, &slicedTrial{trial: new(trial), shortSlices: measured})
 	}
 	for i, sliced := range trials {
-		sliced.trial.variant.ID = results.VariantID(i)
+		sliced.trial.variant = &results.Variant{ID: results.VariantID(i)}
 		sliced.trial.job.Baseline = results.VariantID(0)
 	}
 

@@ -110,7 +110,7 @@ func (l *Lab) Close(ctx context.Context) {
 // ctx.Err(). The exception is an [Interruptible] trial.
 func (l *Lab) Measure(ctx context.Context, b Batch) ([]results.Trial, error) {
 	measure := l.measureReal
-	if b.Jobs[0].Variant.Settings.IsSimulated() {
+	if b.Jobs[0].Variant.Spec().IsSimulated() {
 		measure = l.measureSimulated
 	}
 	trials, err := measure(ctx, &b)
@@ -172,30 +172,30 @@ func (l *Lab) open(ctx context.Context, t *trial) error {
 
 // start starts a trial's servers and connects its load generator.
 func (l *Lab) start(ctx context.Context, t *trial) error {
-	ctx, cancel := context.WithTimeout(ctx, startTimeout(&t.variant.Settings))
+	ctx, cancel := context.WithTimeout(ctx, startTimeout(t.spec))
 	defer cancel()
-	s := &t.job.Variant.Settings
-	spec := testbed.Spec{Settings: s, MemoryLimit: l.planner.nodeMemory(t.batch, s), Seed: t.seed()}
+	s := t.job.Variant.Spec()
+	spec := testbed.Spec{Variant: s, MemoryLimit: l.planner.nodeMemory(t.batch, s), Seed: t.seed()}
 	if t.bed, t.startErr = testbed.Start(ctx, &l.config.Site, spec); t.startErr != nil {
-		return fmt.Errorf("target %s: %w", s.Target, t.startErr)
+		return fmt.Errorf("target %s: %w", s.Driver.Name, t.startErr)
 	}
-	l.notes.describeServers(&t.variant, t.bed)
-	if err := l.notes.recordDefaults(ctx, &t.variant, t.bed); err != nil {
+	l.notes.describeServers(t.job.Variant, t.spec, t.bed)
+	if err := l.notes.recordDefaults(ctx, t.variant, t.spec, t.bed); err != nil {
 		return err
 	}
 	if err := t.unlessServerExits(ctx, t.connect); err != nil {
 		return err
 	}
 	t.prepareRecording()
-	return fault.Prepare(ctx, t.bed, &t.variant.Settings)
+	return fault.Prepare(ctx, t.bed, t.spec)
 }
 
 // provideData gives a trial that has started the keys that its load expects.
 func (l *Lab) provideData(ctx context.Context, t *trial) error {
 	defer runtime.GC() // so that this trial does not pay for the garbage of the previous one
-	if s := &t.variant.Settings; usesExternalStore(s) {
+	if t.spec.IsExternal() {
 		var err error
-		if t.keys, err = l.store.Claim(ctx, s, t.deleteKeys); err != nil {
+		if t.keys, err = l.store.Claim(ctx, t.spec, t.deleteKeys); err != nil {
 			return err
 		}
 	}

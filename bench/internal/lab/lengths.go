@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/experiment/variant"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/warning"
@@ -22,9 +22,9 @@ const (
 )
 
 // planLoad returns a variant's load with its planned lengths, and the ranges within which they may change.
-func (p *Planner) planLoad(s *experiment.Settings, kind string, window time.Duration) load.Plan {
+func (p *Planner) planLoad(s *variant.Spec, kind string, window time.Duration) load.Plan {
 	measure := &p.experiment.Measure
-	plan := load.Plan{Config: s.LoadConfig(), Warmup: measure.Warmup, Duration: window}
+	plan := load.Plan{Config: s.Load, Warmup: measure.Warmup, Duration: window}
 
 	plan.WarmupRange = measure.WarmupRange.Narrow(plan.Warmup, maxExtendedWarmup)
 	switch {
@@ -33,7 +33,7 @@ func (p *Planner) planLoad(s *experiment.Settings, kind string, window time.Dura
 		minWarmup, minWindow := minCountedLengths(s, &plan)
 		plan.WarmupRange = measure.WarmupRange.Narrow(minWarmup, load.MaxCountedWarmup)
 		plan.DurationRange = measure.DurationRange.Narrow(minWindow, load.MaxCountedWindow)
-		setsInterval := !plan.DurationRange.IsFixed() && !p.experiment.IsExplicit("interval")
+		setsInterval := !plan.DurationRange.IsFixed() && !p.experiment.FixesInterval()
 		plan.Counting = &load.Counting{SetsInterval: setsInterval}
 	case plan.Rate == 0: // an open loop counts its operations however late they complete
 		plan.DurationRange = measure.DurationRange.Narrow(window, maxExtendedWindow)
@@ -48,7 +48,7 @@ func (p *Planner) planLoad(s *experiment.Settings, kind string, window time.Dura
 }
 
 // minCountedLengths returns how much of its planned lengths a simulated load keeps, whatever it has counted.
-func minCountedLengths(s *experiment.Settings, planned *load.Plan) (warmup, window time.Duration) {
+func minCountedLengths(s *variant.Spec, planned *load.Plan) (warmup, window time.Duration) {
 	if planned.Rate > 0 || len(s.Cluster.PerNode) > 0 {
 		return planned.Warmup, min(planned.Duration, minTrendWindow)
 	}
@@ -102,7 +102,7 @@ func (t *trial) checkWindow(measured *load.Measurement) (w warning.Warning, appl
 		return w, true
 	}
 	isWhole := len(t.batch.Jobs) == 1 && !measured.Interrupted
-	isHealthy := measured.Errors+measured.Unfinished == 0 && len(t.variant.Settings.Events) == 0
+	isHealthy := measured.Errors+measured.Unfinished == 0 && len(t.spec.Events) == 0
 	needed := float64(minWindowLatencies * plan.Clients) // each client completes one operation per latency
 	wasFast := float64(measured.WarmupOperations)*plan.Duration.Seconds() > needed*plan.Warmup.Seconds()
 	if plan.Rate > 0 || !isWhole || !isHealthy || wasFast || float64(measured.Operations) >= needed {

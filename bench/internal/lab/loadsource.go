@@ -137,7 +137,7 @@ func asGenerator(ctx context.Context, fn func(context.Context)) {
 // that restores them. The memory limit, GOGC and GOMAXPROCS apply only if the nodes run in this
 // process, because the load generator must not be the bottleneck.
 func configureRuntime(jobs []Job) (restore func()) {
-	s := &jobs[0].Variant.Settings
+	s := jobs[0].Variant.Spec()
 	cfg := s.Node
 	if s.InProcess() {
 		return cfg.ConfigureRuntime()

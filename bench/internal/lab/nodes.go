@@ -11,13 +11,13 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/driver"
-	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/experiment/arithmetic"
+	"raftlab/bench/internal/experiment/variant"
 	"raftlab/bench/internal/lab/activity"
 	"raftlab/bench/internal/lab/lag"
 	"raftlab/bench/internal/lab/testbed"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/results/eventscript"
 	"raftlab/bench/internal/results/warning"
 )
 
@@ -27,9 +27,6 @@ const (
 	// followerPatience is how long a follower that is behind may stand still, not counting the time to
 	// send it a snapshot. A node that an event has set back has already had the recovery timeout too.
 	followerPatience = 10 * time.Second
-	// slowSnapshotRate is the lowest rate, in bytes per second, at which a store is expected to
-	// transfer and install a snapshot if nothing limits that.
-	slowSnapshotRate = 20e6
 	// maxSnapshotTime is the longest that a trial waits for such a snapshot.
 	maxSnapshotTime = time.Minute
 
@@ -44,7 +41,7 @@ const (
 func (t *trial) newActivityRecorder() *activity.Recorder {
 	bed := t.bed
 	isCharted := t.job.Kind == results.TrialMeasured
-	if !isCharted || !bed.HasStatus || t.variant.Settings.Cluster.Topology == cluster.External {
+	if !isCharted || !bed.HasStatus {
 		return nil
 	}
 	return activity.NewRecorder(bed.Nodes.StatusWithActivity)
@@ -54,14 +51,15 @@ func (t *trial) newActivityRecorder() *activity.Recorder {
 // whose endpoints need not be single nodes, and whose lag may be due to other clients. If recorder
 // is not nil, the monitor's requests go through it.
 func (t *trial) monitorLag(ctx context.Context, recorder *activity.Recorder, plan *load.Plan) *lag.Monitor {
-	s := &t.variant.Settings
+	s := t.spec
 	bed := t.bed
 	interval := max(minLagInterval, t.batch.Window/lagSamples)
 	if plan.Counting != nil && !plan.DurationRange.IsFixed() { // the window may be a fraction of the planned one
 		interval = minLagInterval
 	}
-	cfg := lag.Config{Nodes: bed.Nodes, Interval: interval, Delay: emulatedLag(s), TrailsByChance: s.TrailsByChance}
-	if bed.Observe != nil && s.Cluster.Topology != cluster.External {
+	cfg := lag.Config{Nodes: bed.Nodes, Interval: interval, Delay: arithmetic.EmulatedLag(s)}
+	cfg.TrailsByChance = func(follower uint64) bool { return arithmetic.TrailsByChance(s, follower) }
+	if bed.Observe != nil && !s.IsExternal() {
 		cfg.Observe = bed.ObserveProgress
 		if recorder != nil {
 			cfg.Observe = func(ctx context.Context, n *cluster.Node) (*driver.Observation, error) {
@@ -80,21 +78,6 @@ func (t *trial) monitorLag(ctx context.Context, recorder *activity.Recorder, pla
 	return m
 }
 
-// emulatedLag returns the lag that a variant's delays can cause in a follower that keeps up. An entry
-// may have to wait for the previous one, so each delay counts twice.
-func emulatedLag(s *experiment.Settings) time.Duration {
-	var addedToLink, addedToDisk, disk time.Duration
-	for _, step := range s.Events {
-		addedToLink = max(addedToLink, step.DelayOf(eventscript.Links))
-		addedToDisk = max(addedToDisk, step.DelayOf(eventscript.Disk))
-	}
-	for _, cfg := range s.NodeConfigs() {
-		disk = max(disk, cfg.DiskDelay, cfg.DiskDelayP99)
-	}
-	link := s.ClusterConfig().WorstLink()
-	return 2 * (link.LinkDelay + link.LinkJitter + addedToLink + disk + addedToDisk)
-}
-
 // checkNodes fails the trial if a node has crashed, or if a follower does not keep up.
 func (t *trial) checkNodes(ctx context.Context, m *measurement) error {
 	bed := t.bed
@@ -103,7 +86,7 @@ func (t *trial) checkNodes(ctx context.Context, m *measurement) error {
 		return nil
 	}
 
-	transfer := transferTime(&t.variant.Settings)
+	transfer := transferTime(t.spec)
 	patience := followerPatience
 	if transfer <= maxSnapshotTime {
 		patience += transfer
@@ -128,42 +111,12 @@ func (t *trial) checkNodes(ctx context.Context, m *measurement) error {
 
 // transferTime returns how long the applied index of a follower may stand still while it receives a
 // snapshot, or writes its backlog.
-func transferTime(s *experiment.Settings) time.Duration {
-	transfer := max(snapshotTime(s), diskBacklogTime(s))
-	if s.ClusterConfig().WorstLink().LinkLoss > 0 { // one append may hold all that it has missed
+func transferTime(s *variant.Spec) time.Duration {
+	transfer := max(arithmetic.MaxSnapshotTime(s), arithmetic.MaxFsyncTime(s))
+	if s.Cluster.WorstLink().LinkLoss > 0 { // one append may hold all that it has missed
 		return max(transfer, maxSnapshotTime)
 	}
 	return transfer
-}
-
-// snapshotTime returns how long a follower may take to receive all the data of a variant.
-func snapshotTime(s *experiment.Settings) time.Duration {
-	rate := slowSnapshotRate
-	limits := []float64{float64(experiment.LinkCapacity(s.ClusterConfig().WorstLink()))}
-	for _, cfg := range s.NodeConfigs() {
-		limits = append(limits, float64(cfg.SnapshotRate), float64(cfg.DiskBandwidth),
-			float64(cfg.NICBandwidth)/float64(s.Cluster.Nodes))
-	}
-	for _, limit := range limits {
-		if limit > 0 {
-			rate = min(rate, limit)
-		}
-	}
-	bytes := float64(s.Load.Keys) * float64(s.MeanValueSize())
-	return time.Duration(min(bytes/rate, time.Hour.Seconds()) * float64(time.Second))
-}
-
-// diskBacklogTime returns how long one fsync may take on the slowest emulated disk. It can hold all the
-// appends that the leader has in flight.
-func diskBacklogTime(s *experiment.Settings) time.Duration {
-	backlog := float64(s.WritePath().InflightBytes)
-	var seconds float64
-	for _, cfg := range s.NodeConfigs() {
-		if cfg.DiskBandwidth > 0 {
-			seconds = max(seconds, backlog/float64(cfg.DiskBandwidth))
-		}
-	}
-	return time.Duration(min(seconds, time.Hour.Seconds()) * float64(time.Second))
 }
 
 // keepOutput saves the end of each server's output if the trial is failed or invalid, and quotes

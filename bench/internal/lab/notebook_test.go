@@ -28,11 +28,12 @@ func TestWithheldVariablesBecomeFlags(t *testing.T) {
 	} {
 		targets := experiment.NewRegistry()
 		require.NoError(t, targets.AddSystem(fakestore.Stub("etcd", &etcdSettings{})))
-		s, err := experiment.DefaultSettings(targets).With(
-			experiment.Field{Key: "target", Value: test.target}, experiment.Field{Key: "topology", Value: "multi-process"})
+		e, err := experiment.Parse([]byte("name: x\nfixed: {target: "+test.target+"}"), "x.yaml", targets)
+		require.NoError(t, err)
+		m, err := experiment.Expand(e)
 		require.NoError(t, err)
 		w := warning.EnvWithheld.New("variables", test.variables,
-			"flags", equivalentFlags(&s, strings.Fields(test.variables)))
+			"flags", m.Variants[0].EquivalentFlags(strings.Fields(test.variables)))
 		assert.Equal(t, w.Fact()+test.remedy, w.String())
 	}
 }

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/experiment/variant"
 	"raftlab/internal/timer"
 )
 
@@ -18,7 +18,7 @@ import (
 // The shift is a number of ticks, which covers the election timeout, plus a part of a tick. The two follow
 // the Halton sequence, which unlike random numbers is evenly spread however early the run ends. Both are
 // fractions of the variant's own periods, so all variants of a repetition get the same phases.
-func (p *Planner) PhaseShift(s *experiment.Settings, repetition int, window time.Duration) time.Duration {
+func (p *Planner) PhaseShift(s *variant.Spec, repetition int, window time.Duration) time.Duration {
 	if !p.hasEvents {
 		return 0
 	}
@@ -42,7 +42,7 @@ func radicalInverse(n, base int) float64 {
 // It lengthens the warm-up, because lease renewals start with the first get. But it waits without load if
 // there is to be no warm-up, or if further writes would add to what a new node has to catch up on.
 func (t *trial) shiftPhase(ctx context.Context, warmup time.Duration) time.Duration {
-	s := &t.variant.Settings
+	s := t.spec
 	shift := t.planner.PhaseShift(s, t.job.Repetition, t.batch.Window)
 	if warmup > 0 && !s.Events.SendsAllKeys() {
 		return shift

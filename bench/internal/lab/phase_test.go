@@ -31,7 +31,7 @@ func TestPhasesAreEvenlySpreadAndShared(t *testing.T) {
 	for n := 1; n <= 20; n++ {
 		var phases [2]float64
 		for i := range shifts {
-			s := &p.matrix.Variants[i].Settings
+			s := p.matrix.Variants[i].Spec()
 			timeout := tick * time.Duration(s.Node.ElectionTicks)
 			shift := p.PhaseShift(s, n, time.Minute)
 			shifts[i] = append(shifts[i], shift)

@@ -4,9 +4,9 @@ import (
 	"math"
 	"slices"
 
-	"raftlab/bench/cluster"
 	"raftlab/bench/internal/experiment"
-	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/experiment/arithmetic"
+	"raftlab/bench/internal/experiment/variant"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/humanize"
 	"raftlab/kv/setting"
@@ -48,14 +48,15 @@ func memoryForNodes(totalBytes uint64) setting.Size {
 func (p *Planner) CheckMemory() error {
 	for i := range p.matrix.Variants {
 		v := &p.matrix.Variants[i]
-		if required := v.Settings.MinLocalMemory(); required > p.memory {
+		s := v.Spec()
+		if required := arithmetic.MinLocalMemory(s); required > p.memory {
 			remedy := "reduce value-size, clients or keys"
-			if v.Settings.HasInserts() && v.Settings.Load.Rate > 0 {
+			if s.Load.InsertRatio > 0 && s.Load.Rate > 0 {
 				remedy += ", or limit the inserts with a lower rate or a shorter --duration"
 			}
 			return results.Usagef(
 				"%s: %s need about %d MiB of memory, but only %d MiB are available on this machine or container; %s",
-				v.Name, humanize.Plural(v.Settings.Cluster.Nodes, "node"), required>>20, p.memory>>20, remedy)
+				v.Name, humanize.Plural(s.Cluster.Nodes, "node"), required>>20, p.memory>>20, remedy)
 		}
 	}
 	return nil
@@ -65,21 +66,23 @@ func (p *Planner) CheckMemory() error {
 // they need in total.
 func requiredResources(jobs ...Job) (nodes int, memory setting.Size) {
 	for _, j := range jobs {
-		n, perNode := j.Variant.Settings.LocalNodes()
-		nodes += n
-		memory += setting.Size(n) * perNode
+		s := j.Variant.Spec()
+		if required := arithmetic.LocalMemory(s); required > 0 {
+			nodes += s.Cluster.Nodes
+			memory += required
+		}
 	}
 	return nodes, memory
 }
 
 // nodeMemory returns the memory limit for the nodes of a variant in a batch, which applies unless its
 // settings have one.
-func (p *Planner) nodeMemory(b *Batch, s *experiment.Settings) setting.Size {
+func (p *Planner) nodeMemory(b *Batch, s *variant.Spec) setting.Size {
 	nodes, _ := requiredResources(b.Jobs...)
 	limit := p.memoryShare(nodes)
 	isStable := b.Policy.Memory == StableMemory || b.usesShortSlices()
-	if isStable && !s.HasInserts() { // with inserts, the final size is a guess
-		return min(limit, s.StableMemoryLimit())
+	if isStable && s.Load.InsertRatio == 0 { // with inserts, the final size is a guess
+		return min(limit, arithmetic.StableMemoryLimit(s))
 	}
 	return limit
 }
@@ -95,7 +98,7 @@ func (p *Planner) MaxSimulations(cores int) int {
 	const memoryFactor = 3
 	n := setting.Size(cores)
 	for _, v := range p.matrix.Measured() {
-		if v.Settings.IsSimulated() {
+		if v.Spec().IsSimulated() {
 			_, required := requiredResources(Job{Variant: v})
 			n = min(n, p.memory/max(1, memoryFactor*required))
 		}
@@ -139,28 +142,4 @@ func divide(jobs []Job, n int) [][]Job {
 func (p *Planner) MaxClusters(v *experiment.Variant) int {
 	_, required := requiredResources(Job{Variant: v})
 	return int(min(p.memory/max(1, required), maxBatchSize))
-}
-
-// maxRate returns the requests per second that no phase of a variant's trials may exceed, or 0 if
-// there is no such limit. The default rate of a built-in experiment is not a limit.
-func (p *Planner) maxRate(s *experiment.Settings) load.RateLimit {
-	if s.Cluster.Topology != cluster.External || !p.experiment.IsExplicit("rate") {
-		return 0
-	}
-	return load.RateLimit(s.Load.Rate)
-}
-
-// needsPreload reports whether the load reads keys, the user has asked for a number of them, or the
-// experiment compares how fast a node receives the number that it sets.
-func (p *Planner) needsPreload(s *experiment.Settings) bool {
-	onlyWrites := s.Op == "put" || s.Op == "insert"
-	_, setsKeys := p.experiment.Fixed.Map()["keys"]
-	timesTransfer := setsKeys && (s.Events.SendsAllKeys() || p.experiment.Metric == results.MetricCatchUp)
-	return !onlyWrites || timesTransfer || p.hasExplicitKeys(s)
-}
-
-// hasExplicitKeys reports whether the user or a YCSB workload has determined the number of keys, or
-// whether the memory that they take is the result.
-func (p *Planner) hasExplicitKeys(s *experiment.Settings) bool {
-	return p.experiment.IsExplicit("keys") || s.HasWorkload() || p.experiment.Metric == results.MetricPeakMemory
 }

@@ -82,7 +82,7 @@ func TestExperimentsOnTheDataLoadAllKeys(t *testing.T) {
 		require.NoError(t, err)
 		m, err := experiment.Expand(e)
 		require.NoError(t, err)
-		assert.Equal(t, want, NewPlanner(e, m, 0).needsPreload(&m.Variants[0].Settings), name)
+		assert.Equal(t, want, m.Variants[0].Spec().Preload.IsNeeded, name)
 	}
 }
 
@@ -101,19 +101,19 @@ func TestWhichLoadsWarmUpTheHeaps(t *testing.T) {
 		"fixed: {value-size: 4MiB}\nmeasure: {warmup: 100ms}": false,
 	} {
 		p := newTestPlanner(t, source)
-		assert.Equal(t, want, p.heapWarmupPuts(&p.matrix.Variants[0].Settings) > 0, source)
+		assert.Equal(t, want, p.heapWarmupPuts(p.matrix.Variants[0].Spec()) > 0, source)
 	}
 
 	p := newTestPlanner(t, "fixed: {value-size: 4MiB}")
 	p.experiment.Measure.Warmup = 0
-	assert.Zero(t, p.heapWarmupPuts(&p.matrix.Variants[0].Settings), "a built-in experiment without a warm-up")
+	assert.Zero(t, p.heapWarmupPuts(p.matrix.Variants[0].Spec()), "a built-in experiment without a warm-up")
 }
 
 // The heap grows up to an explicit memory-limit, unless the garbage collector stops it earlier.
 func TestHeapWarmupFollowsMemoryLimit(t *testing.T) {
 	puts := func(settings string) uint64 {
 		p := newTestPlanner(t, "fixed: {value-size: 1MiB, keys: 8, clients: 4"+settings+"}")
-		return p.heapWarmupPuts(&p.matrix.Variants[0].Settings)
+		return p.heapWarmupPuts(p.matrix.Variants[0].Spec())
 	}
 	assert.EqualValues(t, 128, puts(", memory-limit: 128MiB"))
 	assert.EqualValues(t, 320, puts(", memory-limit: 320MiB"))
@@ -127,9 +127,9 @@ func TestBuildsGetTheSameHeapWarmup(t *testing.T) {
 	m, err := experiment.Expand(e)
 	require.NoError(t, err)
 	p := NewPlanner(e, m, 0)
-	puts := p.heapWarmupPuts(&p.matrix.Variants[0].Settings)
+	puts := p.heapWarmupPuts(p.matrix.Variants[0].Spec())
 	assert.Positive(t, puts)
-	assert.Equal(t, puts, p.heapWarmupPuts(&p.matrix.Variants[1].Settings))
+	assert.Equal(t, puts, p.heapWarmupPuts(p.matrix.Variants[1].Spec()))
 }
 
 func TestWhichLengthsAreExtended(t *testing.T) {
@@ -154,15 +154,7 @@ func TestSimulationKeepsItsMinimumLengths(t *testing.T) {
 		"cores@3: 1": {Warmup: 500 * ms, Window: 2 * time.Second},
 	} {
 		p := newTestPlanner(t, "fixed: {topology: simulated, "+settings+"}")
-		cfg := p.planLoad(&p.matrix.Variants[0].Settings, results.TrialMeasured, 10*time.Second)
+		cfg := p.planLoad(p.matrix.Variants[0].Spec(), results.TrialMeasured, 10*time.Second)
 		assert.Equal(t, want, lengths{Warmup: cfg.WarmupRange.Min, Window: cfg.DurationRange.Min}, settings)
 	}
-}
-
-func TestEstimatesFollowTheDiskBandwidth(t *testing.T) {
-	p := newTestPlanner(t, "fixed: {clients: 4, keys: 10, value-size: 1MB, inflight-bytes: 40MB, storage: wal, "+
-		"disk-bandwidth: 4MB/s, disk-bandwidth@3: 2MB/s}")
-	s := &p.matrix.Variants[0].Settings
-	assert.Equal(t, 5*time.Second, snapshotTime(s))
-	assert.Equal(t, 20*time.Second, diskBacklogTime(s))
 }

@@ -20,6 +20,6 @@ func TestSlowDiskIsPreloadedByMoreClients(t *testing.T) {
 		require.NoError(t, err)
 		m, err := experiment.Expand(e)
 		require.NoError(t, err)
-		assert.Equal(t, want, preloadClients(&m.Variants[0].Settings), settings)
+		assert.Equal(t, want, preloadClients(m.Variants[0].Spec()), settings)
 	}
 }

@@ -29,10 +29,10 @@ const eventLead = 10 * time.Millisecond
 // none is favored, it is 0 unless all of them can record at the same cost.
 func (p *Planner) RecordingBudget(compared []*experiment.Variant) int {
 	for _, v := range compared {
-		s := &v.Settings
+		s := v.Spec()
 		hasOneClock := s.IsSimulated() || s.InProcess() || s.Cluster.Topology == cluster.MultiProcess
-		isSameBuild := s.Cluster.ServerBin == compared[0].Settings.Cluster.ServerBin
-		if !hasOneClock || !isSameBuild || s.Driver().IsOtherStore {
+		isSameBuild := s.Cluster.ServerBin == compared[0].Spec().Cluster.ServerBin
+		if !hasOneClock || !isSameBuild || !s.Driver.Supports.Status {
 			return 0
 		}
 	}
@@ -52,7 +52,7 @@ func (t *trial) prepareRecording() {
 
 // recordingOffset returns the time in the window at which the recording begins.
 func (t *trial) recordingOffset() time.Duration {
-	if events := t.variant.Settings.Events; len(events) > 0 {
+	if events := t.spec.Events; len(events) > 0 {
 		return max(0, events[0].At-eventLead)
 	}
 	return 0
@@ -68,7 +68,7 @@ func (t *trial) saveRecording(ctx context.Context) {
 	if rec == nil {
 		return
 	}
-	rec.Simulated = t.variant.Settings.IsSimulated()
+	rec.Simulated = t.spec.IsSimulated()
 	name := "messages/" + t.result.FilePrefix() + ".json.gz"
 	if t.config.Dir.CreateFile(name, rec.Write) == nil { // the directory keeps the error
 		t.result.Recording = name

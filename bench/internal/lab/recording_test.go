@@ -6,19 +6,21 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/experiment/variant"
 )
 
 func TestAllVariantsOfAComparisonRecordOrNone(t *testing.T) {
-	for name, change := range map[string]func(*experiment.Settings){
-		"another build": func(s *experiment.Settings) { s.Cluster.ServerBin = "older" },
-		"kubernetes":    func(s *experiment.Settings) { s.Cluster.Topology = cluster.Kubernetes },
-		"external":      func(s *experiment.Settings) { s.Cluster.Topology = cluster.External },
+	for name, change := range map[string]func(*variant.Spec){
+		"another build": func(s *variant.Spec) { s.Cluster.ServerBin = "older" },
+		"kubernetes":    func(s *variant.Spec) { s.Cluster.Topology = cluster.Kubernetes },
+		"external":      func(s *variant.Spec) { s.Cluster.Topology = cluster.External },
 	} {
 		p := newTestPlanner(t, "vary: {batching: [greedy, none]}")
 		variants := p.matrix.Measured()
 		assert.Equal(t, steadyBudget, p.RecordingBudget(variants))
-		change(&variants[1].Settings)
+		x := p.matrix.Excerpt(variants[1])
+		change(x.Spec)
+		variants[1] = &x.Matrix().Variants[0]
 		assert.Zero(t, p.RecordingBudget(variants), name)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/experiment/arithmetic"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results/param"
 	"raftlab/internal/timer"
@@ -52,11 +53,10 @@ type setbackMonitor struct {
 
 // newSetbackMonitor returns a monitor for the load that is about to begin.
 func (t *trial) newSetbackMonitor(ctx context.Context) *setbackMonitor {
-	s := &t.variant.Settings
-	cfg := s.LoadConfig()
-	c := s.ClusterConfig()
-	usesLinks := cfg.Writes() || s.ReadsAskQuorum()
-	quorum := s.WritePath()
+	s := t.spec
+	cfg, c := &s.Load, &s.Cluster
+	usesLinks := cfg.Writes() || arithmetic.ReadsAskQuorum(s)
+	quorum := arithmetic.WritePath(s)
 
 	m := &setbackMonitor{cluster: t.bed.Nodes}
 	for _, n := range m.cluster.Nodes() {
@@ -68,7 +68,7 @@ func (t *trial) newSetbackMonitor(ctx context.Context) *setbackMonitor {
 		}
 		own := c.NodeConfig(n.ID).Effective()
 		if quorum.DiskBandwidth > 0 && own.DiskBandwidth == quorum.DiskBandwidth {
-			m.addDisk(n, s.SnapshotShare(&own))
+			m.addDisk(n, arithmetic.SnapshotShare(s, &own))
 		}
 		hasTail := own.DiskDelayP99 > own.DiskDelay
 		delaysWrites := cfg.Writes() && own.Sync != param.SyncNever.Value && own.DiskDelay <= quorum.DiskDelay

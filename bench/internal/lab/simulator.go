@@ -75,10 +75,7 @@ func simulate(ctx context.Context, request simulatorRequest, host *bubble.Host[s
 }
 
 func (r *simulatorRequest) measure(ctx context.Context, host *bubble.Host[simulatorMessage]) (simulatorResult, error) {
-	matrix, err := r.Excerpt.Matrix()
-	if err != nil {
-		return simulatorResult{}, err
-	}
+	matrix := r.Excerpt.Matrix()
 	job := &r.Batch.Jobs[0]
 	job.Variant = &matrix.Variants[0]
 
@@ -93,7 +90,7 @@ func (r *simulatorRequest) measure(ctx context.Context, host *bubble.Host[simula
 
 	cfg := Config{Verify: r.Verify, tracker: progress}
 	cfg.Dir = &rundir.Dir{Path: r.Dir}
-	if c := &job.Variant.Settings.Cluster; c.HasCPUs() {
+	if c := job.Variant.Spec().Cluster; c.HasCPUs() {
 		cfg.Meter = host.StartMeter(c.Nodes)
 	}
 	run := &results.Run{Variants: []results.Variant{r.Excerpt.Variant}}

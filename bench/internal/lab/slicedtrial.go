@@ -76,7 +76,7 @@ func (t *slicedTrial) warmUp(ctx context.Context) (err error) {
 	t.trial.loadTime += time.Since(start)
 	t.warmupOperations = warmup.Operations
 	if warmup.Operations > 0 { // by Little's law
-		clients := t.trial.variant.Settings.Load.Clients
+		clients := t.trial.spec.Load.Clients
 		t.meanLatency = time.Since(start) * time.Duration(clients) / time.Duration(warmup.Operations)
 	}
 	// The time that each slice skips makes up for a short warm-up. Short slices need no extension
@@ -183,7 +183,7 @@ func (t *slicedTrial) runSlice(
 // because an fsync that is in progress when its node is suspended lasts until the next slice. Slices have
 // no emulated links, so nodes without a WAL are spared the requests.
 func (t *slicedTrial) busyTimes(ctx context.Context) testbed.BusyTimes {
-	if t.trial.variant.Settings.Node.Storage != node.StorageWAL {
+	if t.trial.spec.Node.Storage != node.StorageWAL {
 		return testbed.BusyTimes{}
 	}
 	ctx, cancel := context.WithTimeout(ctx, drainTimeout)

@@ -18,7 +18,7 @@ func TestTasksUseTheRunningNodes(t *testing.T) {
 	dir, err := rundir.Create(filepath.Join(t.TempDir(), "run"))
 	require.NoError(t, err)
 	defer dir.Close()
-	bed, err := testbed.Start(t.Context(), &testbed.Site{Dir: dir}, testbed.Spec{Settings: &trial.variant.Settings})
+	bed, err := testbed.Start(t.Context(), &testbed.Site{Dir: dir}, testbed.Spec{Variant: trial.spec})
 	require.NoError(t, err)
 	trial.bed = bed
 	defer func() { assert.NoError(t, trial.close()) }()

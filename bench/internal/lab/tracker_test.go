@@ -26,7 +26,7 @@ func (steadyTarget) Open(context.Context, int) (load.Sender, error) {
 // The preload, the warm-up and the window take a second each, which is a single interval.
 func TestTrackerSeesProgressWithinIntervals(t *testing.T) {
 	p := newTestPlanner(t, "fixed: {topology: simulated, clients: 4, keys: 400}\nmeasure: {warmup: 1s, duration: 1s}")
-	s := &p.matrix.Variants[0].Settings
+	s := p.matrix.Variants[0].Spec()
 	cfg := p.planLoad(s, results.TrialMeasured, time.Second)
 	synctest.Test(t, func(t *testing.T) {
 		progress := &tracker{}

@@ -10,7 +10,7 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/driver/kube"
-	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/experiment/variant"
 	"raftlab/bench/internal/lab/external"
 	"raftlab/bench/internal/lab/generator"
 	"raftlab/bench/internal/lab/testbed"
@@ -38,7 +38,8 @@ const (
 type trial struct {
 	job     Job
 	batch   *Batch
-	variant experiment.Variant // a copy of the job's, which the trial adapts to its servers
+	variant *results.Variant
+	spec    *variant.Spec // the trial's own copy, which it adapts to its servers
 	result  results.Trial
 
 	// These belong to the lab, and are shared by all trials.
@@ -64,7 +65,8 @@ func (l *Lab) newTrial(b *Batch, j Job) *trial {
 	return &trial{
 		job:     j,
 		batch:   b,
-		variant: *j.Variant,
+		variant: &j.Variant.Variant,
+		spec:    j.Variant.Spec(),
 		result: results.Trial{
 			Variant:    j.Variant.ID,
 			Repetition: j.Repetition,
@@ -105,7 +107,7 @@ func (t *trial) fail(err error) {
 	reason := printable.OmitErrorPages(err.Error())
 	t.result.Downgrade(results.OutcomeFailed, reason)
 	if load.IsPermanent(err) {
-		t.result.Limit = limitOf(&t.variant.Settings, err)
+		t.result.Limit = limitOf(t.spec, err)
 		t.failures.permanent[t.variant.ID] = reason
 	}
 }
@@ -143,7 +145,7 @@ func (t *trial) keyReporter(action string, total int) func(load.Interval) {
 }
 
 // startTimeout returns how long the servers may take to start, and how long the preload may stall.
-func startTimeout(s *experiment.Settings) time.Duration {
+func startTimeout(s *variant.Spec) time.Duration {
 	if s.Cluster.Topology == cluster.Kubernetes {
 		return kube.StartTimeout
 	}
@@ -152,8 +154,7 @@ func startTimeout(s *experiment.Settings) time.Duration {
 
 // connect connects the load generator to servers that have just started.
 func (t *trial) connect(ctx context.Context) error {
-	s := &t.variant.Settings
-	if s.Driver().IsOtherStore {
+	if !t.spec.Driver.Supports.ReadyAtStart {
 		if err := t.waitUntilServing(ctx); err != nil {
 			return err
 		}
@@ -165,7 +166,7 @@ func (t *trial) connect(ctx context.Context) error {
 // open.
 func (t *trial) openGenerator(ctx context.Context) error {
 	g := &loadSource{
-		driver: t.variant.Settings.Driver(),
+		driver: t.spec.Driver,
 		addr:   t.config.Generator,
 		token:  t.config.GeneratorToken,
 	}
@@ -184,7 +185,7 @@ func (t *trial) waitUntilServing(ctx context.Context) error {
 	cfg.Keys = 1
 	put := func() error {
 		task := t.newTask(generator.Preload, cfg)
-		tgt, err := t.variant.Settings.Driver().NewClient(task.Options)
+		tgt, err := t.spec.Driver.NewClient(task.Options)
 		if err != nil {
 			return load.Permanent(err)
 		}
@@ -204,7 +205,7 @@ func (t *trial) waitUntilServing(ctx context.Context) error {
 			break
 		}
 	}
-	return fmt.Errorf("target %s acknowledged no put: %w", t.variant.Settings.Target, lastErr)
+	return fmt.Errorf("target %s acknowledged no put: %w", t.spec.Driver.Name, lastErr)
 }
 
 // watch returns a context that is canceled when a server exits, with the reason as its cause, unless
@@ -212,7 +213,7 @@ func (t *trial) waitUntilServing(ctx context.Context) error {
 func (t *trial) watch(ctx context.Context, exitsPlanned bool) (context.Context, context.CancelFunc) {
 	alive, cancel := context.WithCancelCause(ctx)
 	bed := t.bed
-	if mayExceedLimit(&t.variant.Settings, bed) {
+	if mayExceedLimit(t.spec, bed) {
 		bed.CancelOnStall(alive, cancel, t.job.Focus != results.FocusLoad)
 	}
 	if !exitsPlanned {
@@ -222,7 +223,7 @@ func (t *trial) watch(ctx context.Context, exitsPlanned bool) (context.Context, 
 }
 
 // mayExceedLimit reports whether the leader can build a message that a follower does not accept.
-func mayExceedLimit(s *experiment.Settings, bed *testbed.Testbed) bool {
+func mayExceedLimit(s *variant.Spec, bed *testbed.Testbed) bool {
 	return bed.HasStatus && slices.ContainsFunc(s.NodeConfigs(), func(cfg node.Config) bool {
 		chunking := cfg.ChunkingStrategy()
 		return !chunking.CutsEntries || chunking.LearnsLimit
@@ -244,9 +245,9 @@ func (t *trial) unlessServerExits(ctx context.Context, fn func(context.Context) 
 // selfName returns the name of this process in the results, or "" if it has no part in the trial.
 func (t *trial) selfName() string {
 	switch {
-	case t.variant.Settings.InProcess():
+	case t.spec.InProcess():
 		return results.ProcessShared
-	case t.generator.addr != "", t.variant.Settings.IsSimulated():
+	case t.generator.addr != "", t.spec.IsSimulated():
 		return ""
 	}
 	return results.ProcessGenerator

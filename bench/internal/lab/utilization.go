@@ -16,10 +16,10 @@ func (t *trial) recordUtilization(elapsed time.Duration, busy *testbed.BusyPerio
 
 // utilization returns the utilization in a time within which the processes of r have used their CPU time.
 func (t *trial) utilization(r *results.Trial, elapsed time.Duration, busy *testbed.BusyPeriods) results.Utilizations {
-	if t.variant.Settings.IsSimulated() { // its nodes share no cores
+	if t.spec.IsSimulated() { // its nodes share no cores
 		return busy.Busiest()
 	}
-	topology := t.variant.Settings.Cluster.Topology
+	topology := t.spec.Cluster.Topology
 	kind := results.ResourceCPU
 	if topology == cluster.External || topology == cluster.Kubernetes || t.generator.addr != "" {
 		kind = results.ResourceGeneratorCPU

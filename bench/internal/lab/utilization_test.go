@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/experiment/variant"
 	"raftlab/bench/internal/lab/testbed"
 	"raftlab/bench/internal/results"
 )
@@ -35,11 +36,11 @@ func TestCPUUtilization(t *testing.T) {
 		"remote generator": {generator: "host:1", processes: complete, want: ofGenerator},
 	} {
 		measured := &trial{
+			spec:      &variant.Spec{Cluster: cluster.Config{Topology: tt.topology}},
 			result:    results.Trial{NodeResult: results.NodeResult{Processes: tt.processes}},
 			notes:     notebook{run: &results.Run{Environment: results.Environment{Cores: 4}}},
 			generator: &loadSource{addr: tt.generator},
 		}
-		measured.variant.Settings.Cluster.Topology = tt.topology
 		measured.recordUtilization(2*time.Second, &testbed.BusyPeriods{})
 		assert.Equal(t, tt.want, measured.result.Utilization, name)
 	}

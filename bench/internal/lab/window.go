@@ -100,7 +100,7 @@ func (t *trial) measureWindow(ctx context.Context) (err error) {
 
 	monitorCtx, stopMonitor := context.WithCancel(ctx)
 	defer stopMonitor()
-	alive, cancel := t.watch(ctx, t.variant.Settings.Events != nil)
+	alive, cancel := t.watch(ctx, t.spec.Events != nil)
 	defer cancel()
 	defer context.AfterFunc(alive, stopMonitor)() // after the window, it may still await a catch-up
 
@@ -196,7 +196,7 @@ func (w *wholeWindow) monitorWindow(ctx context.Context, length time.Duration) {
 	defer cancelRecovery()
 
 	busyBefore := w.sampleStart(ctx)
-	if len(w.t.variant.Settings.Events) > 0 {
+	if len(w.t.spec.Events) > 0 {
 		w.startEvents(window, recovery)
 		defer w.measured.events.Wait()
 	}
@@ -236,7 +236,7 @@ func (w *wholeWindow) startEvents(window, recovery context.Context) {
 	if t.job.Focus != results.FocusLoad {
 		meter = t.meterCatchUp
 	}
-	w.measured.events = fault.Start(window, recovery, w.start, t.bed, w.followers, meter, &t.variant.Settings)
+	w.measured.events = fault.Start(window, recovery, w.start, t.bed, w.followers, meter, t.spec)
 }
 
 // sampleEnd takes the last sample.

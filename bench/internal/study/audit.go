@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/experiment/variant"
 	"raftlab/bench/internal/lab/fault"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/warning"
@@ -31,30 +32,29 @@ func auditReads(m *experiment.Matrix) warning.List {
 		if baselineVariant == nil || v.Role != results.RoleMeasured {
 			continue
 		}
-		own := &v.Settings
-		baseline := &baselineVariant.Settings
-		bothRead := own.HasReads() && baseline.HasReads()
-		comparesStores := own.Target != baseline.Target && hasKnownConsistency(own) && hasKnownConsistency(baseline)
+		own := v.Spec()
+		baseline := baselineVariant.Spec()
+		bothRead := own.Load.Reads() && baseline.Load.Reads()
+		comparesStores := own.Driver.Name != baseline.Driver.Name && hasKnownConsistency(own) && hasKnownConsistency(baseline)
 		if !bothRead || !comparesStores || own.Client.Read == baseline.Client.Read {
 			continue
 		}
-		warnings.Add(warning.ReadConsistency.New("target", own.Target, "read", own.Client.Read,
-			"baseline", baseline.Target, "baseline_read", baseline.Client.Read))
+		warnings.Add(warning.ReadConsistency.New("target", own.Driver.Name, "read", own.Client.Read,
+			"baseline", baseline.Driver.Name, "baseline_read", baseline.Client.Read))
 	}
 	return warnings
 }
 
 // hasKnownConsistency reports whether the read setting describes the gets of a variant's target.
-func hasKnownConsistency(s *experiment.Settings) bool {
-	d := s.Driver()
-	return d.Consistency != nil || !d.IsOtherStore
+func hasKnownConsistency(s *variant.Spec) bool {
+	return s.Driver.Consistency != nil || s.Driver.Supports.RaftkvSettings
 }
 
 // auditEvents returns a warning for each script after which acknowledged writes cannot be read back.
 func auditEvents(m *experiment.Matrix) warning.List {
 	var warnings warning.List
 	for i := range m.Variants {
-		if s := &m.Variants[i].Settings; fault.LosesQuorum(s) && s.Node.Storage != node.StorageWAL {
+		if s := m.Variants[i].Spec(); fault.LosesQuorum(s) && s.Node.Storage != node.StorageWAL {
 			warnings.Add(warning.NoQuorum.New("events", fmt.Sprintf("%q", s.Events)))
 		}
 	}

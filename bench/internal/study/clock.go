@@ -42,7 +42,7 @@ func (r *Runner) plannedTrials(batches ...lab.Batch) []plannedTrial {
 			}
 			if !j.Variant.IsSimulated() {
 				t.load = r.Experiment.Measure.Warmup + window +
-					r.Planner.PhaseShift(&j.Variant.Settings, j.Repetition, window)
+					r.Planner.PhaseShift(j.Variant.Spec(), j.Repetition, window)
 			}
 			trials = append(trials, t)
 		}

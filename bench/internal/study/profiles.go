@@ -57,7 +57,7 @@ func (r *Repetitions) profileWindow(v *experiment.Variant, cores float64) time.D
 	}
 	seconds := measure.Duration.Seconds()
 	switch {
-	case len(v.Settings.Events) > 0: // they are timed for this window, so a longer one would dilute them
+	case len(v.Spec().Events) > 0: // they are timed for this window, so a longer one would dilute them
 	case measure.ProfileKind != results.ProfileCPU:
 		// A wait that is rare, but affected the measurements, is likely to recur in as much time.
 		seconds = min(seconds*float64(measure.Repetitions), measure.ProfileDuration.Seconds())

@@ -225,7 +225,7 @@ func TestTimeLeft(t *testing.T) {
 func TestTimeLeftFollowsEachVariant(t *testing.T) {
 	s := newRunner(t, "fixed: {topology: simulated, link-delay: 1ms}\nvary: {clients: [1, 256]}\n"+
 		"measure: {duration: 10s, repetitions: 3}")
-	extra := func(j lab.Job) time.Duration { return time.Duration(j.Variant.Settings.Load.Clients) * time.Second }
+	extra := func(j lab.Job) time.Duration { return time.Duration(j.Variant.Spec().Load.Clients) * time.Second }
 	l := labtest.Lab{Complete: func(j lab.Job, _ *results.Trial) { time.Sleep(extra(j)) }}
 	l.Run(t, s)
 	assert.Zero(t, l.Progress[0].Remaining, "virtual seconds say nothing about real ones")

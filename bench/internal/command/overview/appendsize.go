@@ -21,7 +21,7 @@ var (
 
 // pointlessAppendSizes implements [Part.Pointless].
 func pointlessAppendSizes(m *experiment.Matrix) string {
-	if storage := param.Storage.With(m.Variants[0].Settings.Node.Storage); storage != param.StorageWAL {
+	if storage := param.Storage.With(m.Variants[0].Spec().Node.Storage); storage != param.StorageWAL {
 		return storage.Flag() + " has no disk to wait for"
 	}
 	// The sizes of the appends are chosen for these entries, these clients, and a disk that they wait for.

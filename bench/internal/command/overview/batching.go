@@ -20,7 +20,7 @@ func pointlessBatching(m *experiment.Matrix) string {
 		return param.Batching.In(m.Variants[0].Config).Flag() + " leaves no strategies to compare"
 	}
 	canBatch := func(v experiment.Variant) bool {
-		return v.Settings.Uses(param.BatchCount.Name) && v.Settings.Node.BatchCount != 1
+		return v.Uses(param.BatchCount.Name) && v.Spec().Node.BatchCount != 1
 	}
 	if !slices.ContainsFunc(m.Variants, canBatch) {
 		return "batch-count=1 leaves nothing to batch"

@@ -24,7 +24,7 @@ func pointlessChunking(m *experiment.Matrix) string {
 
 // pointlessStrategies says why chunking strategies cannot be compared under any load, or returns "".
 func pointlessStrategies(m *experiment.Matrix) string {
-	s := &m.Variants[0].Settings
+	s := m.Variants[0].Spec()
 	switch {
 	case !slices.Contains(m.Axes, param.Chunking.Name):
 		return param.Chunking.With(s.Node.Chunking).Flag() + " leaves no strategies to compare"

@@ -21,11 +21,11 @@ import (
 // pointlessChunkSizes implements [Part.Pointless]. A curve needs at least two sizes that split the
 // values.
 func pointlessChunkSizes(m *experiment.Matrix) string {
-	s := &m.Variants[0].Settings
-	flag := func(name string) string { return param.NewField(name, s.Get(name)).Flag() }
+	s := m.Variants[0].Spec()
+	flag := func(name string) string { return param.NewField(name, m.Variants[0].Config[name]).Flag() }
 	var sizes []setting.Size
 	for _, v := range m.Measured() {
-		sizes = append(sizes, v.Settings.Node.ChunkSize)
+		sizes = append(sizes, v.Spec().Node.ChunkSize)
 	}
 	slices.Sort(sizes)
 	hasDefault := slices.ContainsFunc(m.Variants, func(v experiment.Variant) bool { return v.Baseline })
@@ -37,14 +37,15 @@ func pointlessChunkSizes(m *experiment.Matrix) string {
 		return m.Skipped[0].Reason
 	case s.Cluster.Nodes == 1:
 		return "nodes=1 has no follower to send chunks to"
-	case s.Op == "get" || s.Op == "scan":
+	case s.Op == param.OpGet.Value || s.Op == param.OpScan.Value:
 		return flag(param.Op.Name) + " replicates no values"
 	case s.Load.Rate > 0:
 		return flag(param.Rate.Name) + " fixes the throughput by which chunk sizes are compared"
 	case s.Load.ThinkTime > 0:
 		return flag(param.ThinkTime.Name) + " limits the throughput by which chunk sizes are compared"
-	case max(s.ValueSize.Max(), s.LargeValueSize) < minValueSize:
-		return fmt.Sprintf("value-size=%s fits into one chunk; use at least value-size=%s", s.ValueSize, minValueSize)
+	case max(s.Load.SmallSizes().Max(), setting.Size(s.Load.Large.Size)) < minValueSize:
+		return fmt.Sprintf("value-size=%s fits into one chunk; use at least value-size=%s",
+			s.Load.SmallSizes(), minValueSize)
 	}
 	return ""
 }

@@ -105,7 +105,7 @@ func recordRandomRun(t *testing.T, source string, seed uint64) string {
 		b := behaviors[fmt.Sprint(j.Variant.Params)]
 		scatter := func(x float64) float64 { return x * math.Exp(b.noise*random.NormFloat64()) }
 		trial.OpsPerS = scatter(b.opsPerS)
-		trial.BytesPerS = trial.OpsPerS * j.Variant.Settings.ValueSize.Mean()
+		trial.BytesPerS = trial.OpsPerS * j.Variant.Spec().Load.SmallSizes().Mean()
 		trial.Operations = uint64(trial.OpsPerS)
 		trial.Response = map[string]results.Latency{}
 		for _, op := range append(j.Variant.ReportedOperations(), results.AllOperations) {

@@ -17,7 +17,7 @@ func limitOf(v *results.Variant) string { return v.ValueOf(param.MaxMessageSize.
 
 // pointlessLimits implements [Part.Pointless].
 func pointlessLimits(m *experiment.Matrix) string {
-	if m.Variants[0].Settings.Cluster.Nodes == 1 {
+	if m.Variants[0].Spec().Cluster.Nodes == 1 {
 		return "nodes=1 has no follower to send chunks to"
 	}
 	// The highest limit is chosen to hold all writes of this load.

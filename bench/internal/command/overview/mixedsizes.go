@@ -1,6 +1,9 @@
 package overview
 
 import (
+	"maps"
+	"slices"
+
 	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/report/doc"
@@ -16,10 +19,10 @@ func pointlessMixedSizes(m *experiment.Matrix) string {
 	}
 	// Under other conditions, the fixed rate may overload the cluster or never fill the link.
 	var conditions []string
-	for _, field := range m.Variants[0].Settings.All() {
-		name := setting.NameOf(field.Name)
+	for _, key := range slices.Sorted(maps.Keys(m.Variants[0].Config)) {
+		name := setting.NameOf(key)
 		if param.IsWorkload(name) && name != param.Nodes.Name || name == param.PeerTransport.Name {
-			conditions = append(conditions, field.Name)
+			conditions = append(conditions, key)
 		}
 	}
 	return keepsOwnLoad(m, "mixed-sizes", conditions...)

@@ -66,7 +66,7 @@ func simulateBuiltIn(
 	for _, v := range m.Variants {
 		b.Run.Variants = append(b.Run.Variants, v.Variant)
 		b.OpsPerS[v.ID] = opsPerS(v.Config)
-		b.P50Ns[v.ID] = 0.9e9 * float64(v.Settings.Load.Clients) / b.OpsPerS[v.ID]
+		b.P50Ns[v.ID] = 0.9e9 * float64(v.Spec().Load.Clients) / b.OpsPerS[v.ID]
 	}
 	b.AddTrials()
 	b.Run.Trials = slices.DeleteFunc(b.Run.Trials, func(t results.Trial) bool { return t.Kind == results.TrialProfile })

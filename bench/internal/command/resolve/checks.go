@@ -49,8 +49,8 @@ func (r *resolver) checkConflicts() error {
 func (r *resolver) checkEffect(m *experiment.Matrix) error {
 	var hasExternal, startsServer bool
 	for _, v := range m.Variants {
-		hasExternal = hasExternal || v.Settings.Cluster.Topology == cluster.External
-		startsServer = startsServer || v.Settings.StartsServer()
+		hasExternal = hasExternal || v.Spec().IsExternal()
+		startsServer = startsServer || v.Spec().StartsServer()
 	}
 
 	switch {
@@ -115,7 +115,7 @@ func checkEndpoints(endpoints []string) error {
 func (r *resolver) checkKubernetes(m *experiment.Matrix) error {
 	onKubernetes := 0
 	for i := range m.Variants {
-		if m.Variants[i].Settings.Cluster.Topology == cluster.Kubernetes {
+		if m.Variants[i].Spec().Cluster.Topology == cluster.Kubernetes {
 			onKubernetes++
 		}
 	}
@@ -141,15 +141,15 @@ func checkOperation(metricKey string, m *experiment.Matrix) error {
 	op := metric.Operation()
 	for _, v := range m.Variants {
 		kind := strings.TrimPrefix(strings.TrimPrefix(op, "small-"), "large-")
-		s := &v.Settings
+		s := v.Spec()
 		switch {
 		case v.HasOperation(op):
-		case results.IsSizeClass(op) && s.LargeValueSize == 0:
+		case results.IsSizeClass(op) && s.Load.Large.Size == 0:
 			return results.Usagef("%s requires large-value-size in every workload, such as --set large-value-size=4MiB; "+
 				"for a reference without large values, add --vary large-value-ratio=0,0.01", metric.Name)
-		case !results.IsSizeClass(kind) && !v.HasOperation(kind) && s.HasWorkload():
+		case !results.IsSizeClass(kind) && !v.HasOperation(kind) && !v.Has(param.NoWorkload):
 			return results.Usagef("%s requires %s in every workload, but workload=%s has none",
-				metric.Name, results.PluralOperation(kind), s.Workload)
+				metric.Name, results.PluralOperation(kind), v.Config[param.Workload.Name])
 		case !results.IsSizeClass(kind) && !v.HasOperation(kind):
 			ratio := kind + "-ratio"
 			if kind == "put" || kind == "get" {
@@ -159,7 +159,7 @@ func checkOperation(metricKey string, m *experiment.Matrix) error {
 				"or --set op=mixed with a %s between 0 and 1", metric.Name, results.PluralOperation(kind), s.Op, kind, ratio)
 		default:
 			return results.Usagef("%s requires %s in every workload, but one has large-value-ratio=%s; "+
-				"use a ratio between 0 and 1", metric.Name, results.PluralOperation(op), s.Get("large-value-ratio"))
+				"use a ratio between 0 and 1", metric.Name, results.PluralOperation(op), v.Config[param.LargeValueRatio.Name])
 		}
 	}
 	return nil
@@ -171,7 +171,7 @@ func checkCatchUp(metricKey string, m *experiment.Matrix) error {
 		return nil
 	}
 	for _, v := range m.Variants {
-		if v.Settings.Events.HasCatchUp() {
+		if v.Spec().Events.HasCatchUp() {
 			return nil
 		}
 	}
@@ -185,7 +185,7 @@ func checkProfileKind(e *experiment.Experiment, m *experiment.Matrix) error {
 		return nil
 	}
 	for _, v := range m.Measured() {
-		if v.Settings.Cluster.Topology == cluster.External {
+		if v.Spec().IsExternal() {
 			return results.Usagef("profile-kind=%s has no effect with --endpoints, because raftbench does not know the "+
 				"servers' debug ports; fetch the profile from a debug port, as docs/profiling.md describes", kind)
 		}

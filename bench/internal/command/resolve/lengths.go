@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
@@ -72,7 +73,7 @@ func refineInterval(measure *experiment.Measure) {
 func (r *resolver) extendTrials(measure *experiment.Measure, m *experiment.Matrix) bool {
 	given := *measure
 	var warmup, window time.Duration
-	if m.HasOtherStores() {
+	if !m.AllSupport(func(s driver.Support) bool { return s.RaftkvSettings }) {
 		warmup = minStoreWarmup
 		window = minStoreWindow
 	}
@@ -93,6 +94,6 @@ func (r *resolver) extendTrials(measure *experiment.Measure, m *experiment.Matri
 // unevenVariants returns the variants whose nodes differ, and that the run could recommend.
 func (r *resolver) unevenVariants(m *experiment.Matrix) []experiment.Variant {
 	return xslices.Filter(m.Variants, func(v experiment.Variant) bool {
-		return (m.Design.GroupOf(v.ID).Compares() || r.Explain) && len(v.Settings.Cluster.PerNode) > 0
+		return (m.Design.GroupOf(v.ID).Compares() || r.Explain) && len(v.Spec().Cluster.PerNode) > 0
 	})
 }

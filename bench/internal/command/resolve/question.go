@@ -22,7 +22,7 @@ func describeTargets(m *experiment.Matrix) string {
 	if slices.Contains(m.Axes, "target") {
 		return "each target"
 	}
-	return m.Variants[0].Settings.Target
+	return m.Variants[0].Spec().Driver.Name
 }
 
 // comparisonQuestion returns a title that names what the flags compare, or "" if they compare nothing.

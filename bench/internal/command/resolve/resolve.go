@@ -52,7 +52,7 @@ func Request(req request.Request, targets *driver.Registry) (*experiment.Experim
 func Explanation(load request.Request, v *experiment.Variant, targets *driver.Registry) (request.Request, bool) {
 	// What suits a single trial would make dozens of them slow, or leave them without a verdict.
 	next := load.Without("format", "topology", "repetitions")
-	if len(v.Settings.Events) == 0 { // events are timed for their window
+	if len(v.Spec().Events) == 0 { // events are timed for their window
 		next = next.Without("duration")
 	}
 	next.Explain = true

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/experiment/arithmetic"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/param"
@@ -44,8 +45,8 @@ func bandwidthShare(config map[string]string, bytesPerS float64) (float64, error
 			return 0, err
 		}
 	}
-	load := s.LoadConfig()
-	written := bytesPerS * load.PutRatio()
+	spec := s.Spec()
+	written := bytesPerS * spec.Load.PutRatio()
 	if param.Compression.In(config) != param.CompressionNone {
 		written *= 1 - param.ValueCompressibility.Of(config)
 	}
@@ -55,7 +56,7 @@ func bandwidthShare(config map[string]string, bytesPerS float64) (float64, error
 		}
 		return written / float64(bandwidth)
 	}
-	path := s.WritePath()
+	path := arithmetic.WritePath(spec)
 	followers := float64(s.Cluster.Nodes - 1)
 	return max(followers*shareOf(path.NICBandwidth), shareOf(path.LinkBandwidth), shareOf(path.DiskBandwidth)), nil
 }

@@ -26,7 +26,7 @@ import (
 // the metrics of its nodes. Their Close function closes the connections to the debug ports, but not
 // the cluster.
 func Monitor(c *cluster.Cluster) *driver.Servers {
-	s := &driver.Servers{Cluster: c, State: c.State, HasStatus: true}
+	s := &driver.Servers{Cluster: c, State: c.State}
 	conns := &debugConns{cluster: c, byNode: map[*cluster.Node]*grpc.ClientConn{}}
 	for _, n := range c.Nodes() {
 		if n.DebugAddr != "" {

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/experiment/variant"
 	"raftlab/bench/internal/lab/generator"
 	"raftlab/bench/internal/load"
 )
@@ -22,7 +22,7 @@ type DataSet struct {
 	// then need not load them.
 	IsLoaded bool
 
-	settings   *experiment.Settings
+	spec       *variant.Spec
 	deleteKeys DeleteFunc
 	written    generator.WrittenKeys
 }
@@ -57,16 +57,16 @@ func possibleKeys(plan *load.Plan) *generator.WrittenKeys {
 }
 
 // suits reports whether a trial with the given settings can use the keys instead of loading its own.
-func (d *DataSet) suits(settings *experiment.Settings) bool {
+func (d *DataSet) suits(spec *variant.Spec) bool {
 	// The trial would mistake a delayed put for a lost write of its own.
 	isSettled := d.written.InDoubt.Len() == 0
 	// Every trial must start with the same keys, so there must be no inserted ones.
-	return d.IsLoaded && isSettled && !d.settings.HasInserts() && needSameKeys(settings, d.settings)
+	return d.IsLoaded && isSettled && d.spec.Load.InsertRatio == 0 && needSameKeys(spec, d.spec)
 }
 
 // needSameKeys reports whether two variants need the same data set.
-func needSameKeys(a, b *experiment.Settings) bool {
-	sameSizes := slices.Equal(a.ValueSize, b.ValueSize) && a.LargeValues() == b.LargeValues()
+func needSameKeys(a, b *variant.Spec) bool {
+	sameSizes := slices.Equal(a.Load.SmallSizes(), b.Load.SmallSizes()) && a.Load.Large == b.Load.Large
 	sameValues := sameSizes && a.Load.Compressibility == b.Load.Compressibility
 	sameKeys := a.Load.Keys == b.Load.Keys && a.Load.KeySize == b.Load.KeySize && a.Load.KeyOrder == b.Load.KeyOrder
 	return sameValues && sameKeys

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc"
 
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/experiment/arithmetic"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/humanize"
@@ -90,7 +91,7 @@ func queryNodes(ctx context.Context, kv *client.Client, endpoints []string) ([]*
 
 // demand is the most data that a trial of a variant keeps in the cluster.
 type demand struct {
-	settings *experiment.Settings
+	variant  *experiment.Variant
 	loadTime time.Duration
 	inserts  int     // the number of keys that the load adds
 	bytes    float64 // of all keys and values, including keyOverhead
@@ -100,14 +101,13 @@ type demand struct {
 // the keys of a trial are deleted before the next trial writes others.
 func largestDemand(m *experiment.Matrix, loadTime time.Duration) (largest demand) {
 	for i := range m.Variants {
-		s := &m.Variants[i].Settings
-		cfg := s.LoadConfig()
-		inserts := maxInserts(&cfg, loadTime)
+		v := &m.Variants[i]
+		cfg := &v.Spec().Load
+		inserts := maxInserts(cfg, loadTime)
 		keys := cfg.Keys + inserts
-		large := cfg.Large.Keys(keys)
-		values := float64(keys-large)*s.ValueSize.Mean() + float64(large)*float64(cfg.Large.Size)
+		values := float64(arithmetic.DataSize(cfg, keys))
 		if bytes := values + float64(keys)*float64(cfg.KeySize+keyOverhead); bytes > largest.bytes {
-			largest = demand{settings: s, loadTime: loadTime, inserts: inserts, bytes: bytes}
+			largest = demand{variant: v, loadTime: loadTime, inserts: inserts, bytes: bytes}
 		}
 	}
 	return largest
@@ -183,13 +183,13 @@ func (d demand) resources(node *clusterv1.StatusResponse) []resource {
 
 // describe names the settings that cause the demand, and says how to lower it.
 func (d demand) describe() (subject, remedy string) {
-	s := d.settings
-	field := func(key string) string { return key + "=" + s.Get(key) }
+	s := d.variant.Spec()
+	field := func(key string) string { return key + "=" + d.variant.Config[key] }
 	subject = field("keys") + " " + field("value-size")
 	if s.Load.KeySize > load.DefaultKeySize {
 		subject += " " + field("key-size")
 	}
-	if s.LargeValueSize > 0 {
+	if s.Load.Large.Size > 0 {
 		subject += " " + field("large-value-size") + " " + field("large-value-ratio")
 	}
 	if d.inserts == 0 {

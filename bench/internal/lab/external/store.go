@@ -12,7 +12,7 @@ import (
 	"fmt"
 	"strings"
 
-	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/experiment/variant"
 	"raftlab/bench/internal/results/warning"
 )
 
@@ -53,15 +53,15 @@ func (s *Store) deleteCommand() string {
 // Claim returns the data set for a trial, after the previous trial has ended. Loading millions of keys
 // takes far longer than a trial, so the trial gets the keys of the previous one if they suit it.
 // Otherwise, Claim deletes those keys first, and fails if it cannot.
-func (s *Store) Claim(ctx context.Context, settings *experiment.Settings, deleteKeys DeleteFunc) (*DataSet, error) {
-	if s.current == nil || !s.current.suits(settings) {
+func (s *Store) Claim(ctx context.Context, spec *variant.Spec, deleteKeys DeleteFunc) (*DataSet, error) {
+	if s.current == nil || !s.current.suits(spec) {
 		if err := s.deleteCurrent(ctx); err != nil {
 			return nil, fmt.Errorf("delete the keys of the previous trial: %w", err)
 		}
 		s.dataSets++
 		s.current = &DataSet{Prefix: fmt.Sprintf("%s%d-", s.prefix, s.dataSets)}
 	}
-	s.current.settings = settings
+	s.current.spec = spec
 	s.current.deleteKeys = deleteKeys
 	return s.current, nil
 }

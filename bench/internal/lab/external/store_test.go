@@ -31,7 +31,7 @@ func TestKeysAreReusedOrDeleted(t *testing.T) {
 				deletions++
 				return nil
 			}
-			first, err := store.Claim(t.Context(), &expand(t, tt.first, "").Variants[0].Settings, deleteKeys)
+			first, err := store.Claim(t.Context(), expand(t, tt.first, "").Variants[0].Spec(), deleteKeys)
 			require.NoError(t, err)
 			first.IsLoaded = true
 			first.written.All.Add(0)
@@ -39,7 +39,7 @@ func TestKeysAreReusedOrDeleted(t *testing.T) {
 				first.written.InDoubt.Add(0)
 			}
 
-			second, err := store.Claim(t.Context(), &expand(t, tt.second, "").Variants[0].Settings, deleteKeys)
+			second, err := store.Claim(t.Context(), expand(t, tt.second, "").Variants[0].Spec(), deleteKeys)
 			require.NoError(t, err)
 			assert.Equal(t, tt.wantDeletions, deletions)
 			isReused := tt.wantDeletions == 0

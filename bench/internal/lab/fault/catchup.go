@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/experiment/variant"
 	"raftlab/bench/internal/lab/lag"
 	"raftlab/bench/internal/lab/testbed"
 	"raftlab/bench/internal/results"
@@ -73,7 +73,7 @@ func (inj *Injector) join(s *step) {
 
 // Prepare partitions the follower that an event of a variant will reconnect, if there is one. Call
 // it before the keys are loaded.
-func Prepare(ctx context.Context, bed *testbed.Testbed, s *experiment.Settings) error {
+func Prepare(ctx context.Context, bed *testbed.Testbed, s *variant.Spec) error {
 	if !s.Events.Has(eventscript.Action.EndsInitialFault) {
 		return nil
 	}

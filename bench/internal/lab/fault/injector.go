@@ -8,7 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/experiment/arithmetic"
+	"raftlab/bench/internal/experiment/variant"
 	"raftlab/bench/internal/lab/lag"
 	"raftlab/bench/internal/lab/testbed"
 	"raftlab/bench/internal/results"
@@ -64,13 +65,13 @@ type Injector struct {
 // then lasts as long as planned, and delays no other step.
 func Start(
 	window, recovery context.Context, windowStart time.Time,
-	bed *testbed.Testbed, followers *lag.Monitor, meter Meter, s *experiment.Settings,
+	bed *testbed.Testbed, followers *lag.Monitor, meter Meter, s *variant.Spec,
 ) *Injector {
 	inj := &Injector{
 		bed:         bed,
 		followers:   followers,
 		meter:       meter,
-		valueSize:   s.MeanValueSize(),
+		valueSize:   arithmetic.MeanValueSize(&s.Load),
 		lastVoter:   uint64(len(bed.Nodes.AllNodes())),
 		windowStart: windowStart,
 		window:      window,

@@ -11,7 +11,7 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/driver/builtin"
-	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/experiment/variant"
 	"raftlab/bench/internal/lab/lag"
 	"raftlab/bench/internal/lab/testbed"
 	"raftlab/bench/internal/results"
@@ -30,7 +30,7 @@ func newMonitor(c *cluster.Cluster) *lag.Monitor {
 	return lag.New(lag.Config{Nodes: c, Observe: builtin.Monitor(c).Observe})
 }
 
-func inject(window, recovery context.Context, start time.Time, c *cluster.Cluster, s *experiment.Settings) *Injector {
+func inject(window, recovery context.Context, start time.Time, c *cluster.Cluster, s *variant.Spec) *Injector {
 	return Start(window, recovery, start, newTestbed(c), newMonitor(c), nil, s)
 }
 
@@ -75,7 +75,7 @@ func TestOverlappingDiskStalls(t *testing.T) {
 	require.NoError(t, err)
 	window, end := context.WithCancel(t.Context())
 	defer end()
-	inj := inject(window, window, time.Now(), c, &experiment.Settings{Events: script, Node: cfg})
+	inj := inject(window, window, time.Now(), c, &variant.Spec{Events: script, Node: cfg})
 	require.Eventually(t, func() bool {
 		inj.mu.Lock()
 		defer inj.mu.Unlock()
@@ -95,7 +95,7 @@ func TestOverlappingFaultsHaveOneCatchUp(t *testing.T) {
 	c := clustertest.Start(t, cluster.Config{Node: cfg, DataRoot: t.TempDir()})
 	script, err := eventscript.Parse("stall-disk 3 at 0s for 9ms; partition 3 at 1ms for 1ms")
 	require.NoError(t, err)
-	inj := inject(t.Context(), t.Context(), time.Now(), c, &experiment.Settings{Events: script})
+	inj := inject(t.Context(), t.Context(), time.Now(), c, &variant.Spec{Events: script})
 	inj.Wait()
 	require.NoError(t, inj.err)
 	assert.Len(t, inj.catchUps, 1)
@@ -106,7 +106,7 @@ func TestElectionIsLogged(t *testing.T) {
 	c := clustertest.Start(t, cluster.Config{})
 	script, err := eventscript.Parse("kill leader at 0s")
 	require.NoError(t, err)
-	inj := inject(t.Context(), t.Context(), time.Now(), c, &experiment.Settings{Events: script})
+	inj := inject(t.Context(), t.Context(), time.Now(), c, &variant.Spec{Events: script})
 	<-inj.done
 	var trial results.Trial
 	record(&trial, inj)
@@ -127,7 +127,7 @@ func TestElectionAfterTheWindow(t *testing.T) {
 		require.NoError(t, err)
 		window, endWindow := context.WithCancel(t.Context())
 		recovery, endRecovery := context.WithCancel(t.Context())
-		inj := inject(window, recovery, time.Now(), c, &experiment.Settings{Events: script})
+		inj := inject(window, recovery, time.Now(), c, &variant.Spec{Events: script})
 		require.Eventually(t, func() bool { return len(c.Nodes()) == 3-len(script) }, time.Minute, time.Millisecond)
 		endWindow()
 		if !awaited {
@@ -153,7 +153,7 @@ func TestEventsFail(t *testing.T) {
 	} {
 		script, err := eventscript.Parse(text)
 		require.NoError(t, err)
-		inj := inject(ctx, ctx, time.Now(), c, &experiment.Settings{Events: script})
+		inj := inject(ctx, ctx, time.Now(), c, &variant.Spec{Events: script})
 		<-inj.done
 		assert.Regexp(t, want, inj.err)
 	}
@@ -165,7 +165,7 @@ func TestLateFaultKeepsItsDuration(t *testing.T) {
 	script, err := eventscript.Parse("partition leader at 0s for 100ms")
 	require.NoError(t, err)
 	start := time.Now().Add(-time.Second)
-	inj := inject(t.Context(), t.Context(), start, c, &experiment.Settings{Events: script})
+	inj := inject(t.Context(), t.Context(), start, c, &variant.Spec{Events: script})
 	<-inj.done
 	require.NoError(t, inj.err)
 	var trial results.Trial
@@ -182,7 +182,7 @@ func TestEventsMissed(t *testing.T) {
 	require.NoError(t, err)
 	canceled, end := context.WithCancel(t.Context())
 	end()
-	inj := inject(canceled, canceled, time.Now(), c, &experiment.Settings{Events: script})
+	inj := inject(canceled, canceled, time.Now(), c, &variant.Spec{Events: script})
 	<-inj.done
 	assert.NoError(t, inj.err)
 	assert.Len(t, c.Nodes(), 3)

@@ -5,8 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"raftlab/bench/cluster"
-	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/experiment/variant"
 	"raftlab/bench/internal/lab/testbed"
 	"raftlab/kv/node"
 )
@@ -16,7 +15,7 @@ import (
 const minRecoveryTimeout = 30 * time.Second
 
 // LosesQuorum reports whether a variant's events leave fewer nodes running than a quorum needs.
-func LosesQuorum(s *experiment.Settings) bool {
+func LosesQuorum(s *variant.Spec) bool {
 	down := len(s.Events.Outages())
 	return down > 0 && !hasQuorum(s.Cluster.Nodes, down)
 }
@@ -25,7 +24,7 @@ func hasQuorum(nodes, down int) bool { return 2*down < nodes }
 
 // RecoveryTimeout returns how long to wait after the window for the cluster to recover from a
 // variant's events. It returns 0 if the cluster cannot recover, because it has no quorum.
-func RecoveryTimeout(s *experiment.Settings) time.Duration {
+func RecoveryTimeout(s *variant.Spec) time.Duration {
 	if LosesQuorum(s) {
 		return 0
 	}
@@ -36,8 +35,8 @@ func RecoveryTimeout(s *experiment.Settings) time.Duration {
 
 // RestoreQuorum restarts the killed nodes if the remaining ones are not a quorum. With
 // storage=memory, that is impossible, because raftkv rejects nodes that have lost their data.
-func RestoreQuorum(ctx context.Context, bed *testbed.Testbed, s *experiment.Settings) error {
-	if s.Cluster.Topology == cluster.External {
+func RestoreQuorum(ctx context.Context, bed *testbed.Testbed, s *variant.Spec) error {
+	if s.IsExternal() {
 		return nil
 	}
 	var down []uint64

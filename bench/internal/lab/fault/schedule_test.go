@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/experiment/variant"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/eventscript"
 	"raftlab/bench/internal/testsupport/clustertest"
@@ -42,7 +42,7 @@ func simulate(t *testing.T, text string, test func(*testing.T, simulation)) {
 
 		script, err := eventscript.Parse(text)
 		require.NoError(t, err)
-		s := &experiment.Settings{Events: script}
+		s := &variant.Spec{Events: script}
 		bed := newTestbed(c)
 		bed.HasStatus = true
 		require.NoError(t, Prepare(t.Context(), bed, s))

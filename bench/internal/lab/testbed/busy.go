@@ -29,7 +29,7 @@ type nodeBusyTimes struct {
 // BusyTimes queries all nodes concurrently. The result is unknown if one of them fails to respond, for
 // other stores, and for an external cluster, whose endpoints need not be single nodes.
 func (b *Testbed) BusyTimes(ctx context.Context) BusyTimes {
-	if !b.HasStatus || b.isExternal {
+	if !b.HasStatus {
 		return BusyTimes{}
 	}
 	status := func(n *cluster.Node) (*clusterv1.StatusResponse, error) { return b.Nodes.Status(ctx, n) }

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/experiment/variant"
 	"raftlab/bench/internal/results"
 	"raftlab/kv/node"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
@@ -30,9 +30,9 @@ type RPCMeter struct {
 }
 
 // mayUseUnaryRPCs reports whether a cluster needs a meter. The others are spared its requests.
-func mayUseUnaryRPCs(s *experiment.Settings) bool {
+func mayUseUnaryRPCs(s *variant.Spec) bool {
 	isUnary := func(cfg node.Config) bool { return cfg.PeerTransport == transport.PeerTransportUnary }
-	return s.Cluster.Topology == cluster.External || slices.ContainsFunc(s.NodeConfigs(), isUnary)
+	return s.IsExternal() || slices.ContainsFunc(s.NodeConfigs(), isUnary)
 }
 
 // Begin starts a period whose RPCs count.

@@ -289,6 +289,9 @@ func (s Step) String() string { return s.Text }
 // Type returns the placeholder for a script in help texts.
 func (Script) Type() string { return "EVENT;..." }
 
+// MarshalText implements encoding.TextMarshaler.
+func (sc Script) MarshalText() ([]byte, error) { return []byte(sc.String()), nil }
+
 // UnmarshalText implements encoding.TextUnmarshaler.
 func (sc *Script) UnmarshalText(text []byte) error {
 	script, err := Parse(string(text))
@@ -297,11 +300,6 @@ func (sc *Script) UnmarshalText(text []byte) error {
 	}
 	*sc = script
 	return nil
-}
-
-// HasCourse reports whether the action of any step has the given course.
-func (sc Script) HasCourse(c Course) bool {
-	return sc.Has(func(a Action) bool { return a.Course() == c })
 }
 
 // HasCatchUp reports whether any step may end with a node that has to catch up.

@@ -32,6 +32,7 @@ var (
 	InsertRatio          = number("insert-ratio")
 	RMWRatio             = number("rmw-ratio")
 	Calls                = word("calls")
+	Conns                = count("conns")
 	Read                 = word("read")
 	AttemptTimeout       = duration("attempt-timeout")
 )
@@ -42,6 +43,7 @@ var (
 	ServerBin = word("server-bin")
 	Topology  = word("topology")
 	Nodes     = count("nodes")
+	TLS       = word("tls")
 	Events    = script("events")
 )
 
@@ -88,6 +90,8 @@ var (
 var (
 	OpPut              = Op.With("put")
 	OpGet              = Op.With("get")
+	OpScan             = Op.With("scan")
+	OpInsert           = Op.With("insert")
 	OpMixed            = Op.With("mixed")
 	NoWorkload         = Workload.With("none")
 	NoEvents           = Events.With("none")
@@ -114,6 +118,7 @@ var (
 	LoopEarlyApply     = RaftLoop.With("early-apply")
 	ReadLease          = Read.With("lease")
 	ReadFollower       = Read.With("follower")
+	ReadStale          = Read.With("stale")
 	ReadLinearizable   = Read.With("linearizable")
 	DetectByConnection = FailureDetector.With("connection")
 	DetectByTimeout    = FailureDetector.With("timeout")

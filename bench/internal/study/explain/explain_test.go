@@ -63,7 +63,7 @@ func (s system) complete(j lab.Job, t *results.Trial) {
 		t.Response = map[string]results.Latency{results.AllOperations: {Count: t.Operations, P99Ns: int64(p99)}}
 	}
 	t.OpsPerS += float64(j.Repetition * len(j.Variant.Name) % 3) // an interval needs some noise
-	if j.Variant.Settings.Events.SendsAllKeys() {
+	if j.Variant.Spec().Events.SendsAllKeys() {
 		t.CatchUpS = 1000 / t.OpsPerS
 	}
 	if s.cures == "" {

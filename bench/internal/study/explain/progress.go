@@ -33,7 +33,7 @@ func (s *screening) announceLength(baseline time.Duration, changes []experiment.
 func (s *screening) shorteningAdvice() string {
 	const lower = "; to shorten it, lower "
 	t := s.baseline
-	keys := s.load.Matrix.Variants[0].Settings.Load.Keys
+	keys := s.load.Matrix.Variants[0].Spec().Load.Keys
 	switch warmup := t.LoadS - t.WindowS; {
 	case t.Operations == 0:
 		return ""

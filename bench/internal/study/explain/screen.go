@@ -140,7 +140,7 @@ func (s *screening) wouldMislead(c experiment.Change) bool {
 	}
 	// Only a young cluster can retain its whole history, so a node that joins needs a snapshot whatever
 	// the retention. More log can only spare it further ones.
-	joins := xslices.Filter(m.Variants[0].Settings.Events, func(step eventscript.Step) bool {
+	joins := xslices.Filter(m.Variants[0].Spec().Events, func(step eventscript.Step) bool {
 		return step.Action.AddsNode()
 	})
 	hasFurtherSnapshots := s.baseline.Counters[results.CounterSnapshotsTaken] > uint64(len(joins))

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"slices"
 
-	"raftlab/bench/cluster"
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/lab"
@@ -73,7 +72,7 @@ func (s schedule) Plan() study.Plan {
 func (s schedule) batch(repetition int) lab.Batch {
 	b := s.Batches(repetition)[0]
 	j := &b.Jobs[0]
-	canProfile := !j.Variant.IsSimulated() && j.Variant.Settings.Cluster.Topology != cluster.External
+	canProfile := !j.Variant.IsSimulated() && !j.Variant.Spec().IsExternal()
 	if repetition == 1 && s.Options.ProfileDuration > 0 && canProfile {
 		j.Profile = &profile.Options{Dir: "pprof", Kind: s.Options.ProfileKind, Window: b.Window}
 	}

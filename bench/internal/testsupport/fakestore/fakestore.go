@@ -18,7 +18,9 @@ import (
 // The system's client needs the method Delete at --endpoints, and the method Scan for scans.
 func Driver(system target.System, observe driver.ObserveFunc) *driver.Driver {
 	d := driver.FromSystem(system)
-	d.IsOtherStore = false
+	d.Supports = driver.FullSupport()
+	d.Supports.Status = false
+	d.Supports.ServerBin = false
 	d.Backend = backend{system: system, observe: observe}
 	return d
 }

@@ -89,6 +89,11 @@ var importClaims = []struct {
 		forbidden: inputs,
 	},
 	{
+		claim:     "the arithmetic is pure, and knows a variant only by its spec",
+		packages:  []string{"experiment/arithmetic", "experiment/feasibility", "experiment/variant"},
+		forbidden: append([]string{"experiment"}, inputs...),
+	},
+	{
 		claim:      "the record and the design need no analysis",
 		packages:   []string{"experiment/design", "results/..."},
 		forbidden:  []string{"analysis/...", "lab/..."},

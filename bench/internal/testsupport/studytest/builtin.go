@@ -52,7 +52,7 @@ func Simulate(t *testing.T, e *experiment.Experiment, seed uint64) *results.Run 
 			opsPerS := level * math.Exp(0.01*random.NormFloat64())
 			ns := int64(1e12 / opsPerS)
 			trial := runtest.Trial(v.ID, repetition, opsPerS)
-			trial.BytesPerS = opsPerS * planned.Settings.ValueSize.Mean()
+			trial.BytesPerS = opsPerS * planned.Spec().Load.SmallSizes().Mean()
 			trial.DowntimeNs = ns
 			trial.CatchUpS = float64(ns) / 1e9
 			trial.Response = runtest.Overall(results.Latency{

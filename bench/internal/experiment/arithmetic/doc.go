@@ -1,0 +1,12 @@
+// Package arithmetic estimates, without a trial, what the links of a variant carry, what its operations wait for,
+// and how much memory it needs.
+//
+// Its functions are pure: they modify no argument, and are safe for concurrent use. Unless they say otherwise,
+// they describe the cluster until its first leader is replaced.
+//
+//   - links.go has the path of a write, and the capacity and the delays of its links.
+//   - waits.go says whether emulated hardware holds an operation up.
+//   - catchup.go has the time that a follower may take.
+//   - messages.go says what fits into a message.
+//   - footprint.go has the sizes of the data and of the nodes.
+package arithmetic

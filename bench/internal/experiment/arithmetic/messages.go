@@ -1,0 +1,74 @@
+package arithmetic
+
+import (
+	"raftlab/bench/internal/experiment/variant"
+	"raftlab/bench/internal/results/param"
+	"raftlab/kv/node"
+	"raftlab/kv/setting"
+	"raftlab/transport"
+)
+
+// entryOverhead is an upper bound on the bytes that surround a value in a message between nodes:
+// the index and term of the Raft entry, and the header, tags and default key of the command.
+const entryOverhead = 116
+
+// AppendLimits are the settings of the write path that bound an append.
+type AppendLimits struct {
+	// SplitsAppends reports that the chunking strategy splits an append that exceeds MessageSize.
+	SplitsAppends bool
+	// MessageSize, AppendSize and AppendCount are max-message-size, append-size and append-count.
+	MessageSize, AppendSize setting.Size
+	AppendCount             int
+}
+
+// MessageLimits decide whether the messages of a variant fit into max-message-size.
+type MessageLimits struct {
+	AppendLimits
+	// ChunkSize is chunk-size.
+	ChunkSize setting.Size
+	// maxEntrySize bounds each of the entries that AppendCount counts. It is 0 if there is no such bound.
+	maxEntrySize setting.Size
+}
+
+// MessageLimitsOf returns the limits of a variant. usesCount says whether append-count has an effect on it.
+func MessageLimitsOf(s *variant.Spec, usesCount bool) MessageLimits {
+	path := WritePath(s)
+	l := MessageLimits{ChunkSize: path.ChunkSize}
+	l.AppendLimits = AppendLimits{
+		SplitsAppends: path.ChunkingStrategy().SplitsAppends(),
+		MessageSize:   path.MaxMessageSize,
+		AppendSize:    path.AppendSize,
+		AppendCount:   path.AppendCount,
+	}
+	if usesCount && path.Packing != node.PackingPacked { // a packed entry holds many puts
+		l.maxEntrySize = LargestValue(&s.Load) + entryOverhead + extraKeySize(&s.Load)
+	}
+	return l
+}
+
+// MaxAppendSize returns the largest safe value of append-size if appends are not split.
+func (l MessageLimits) MaxAppendSize() setting.Size {
+	return setting.Size(transport.FittingAppendSize(int(l.MessageSize)))
+}
+
+// AppendsFit reports whether appends are split, or else kept within a message by their size or their count.
+func (l MessageLimits) AppendsFit() bool {
+	sizeByCount := float64(l.AppendCount) * float64(l.maxEntrySize)
+	return l.SplitsAppends || l.AppendSize <= l.MaxAppendSize() || sizeByCount > 0 && sizeByCount <= float64(l.MessageSize)
+}
+
+// MaxValueSize returns the size up to which the values of puts are certain to fit into the messages between nodes.
+func MaxValueSize(s *variant.Spec) setting.Size {
+	path := WritePath(s)
+	maxFrameSize := transport.MaxFrameSize(path.Compression, int(path.MaxMessageSize))
+	overhead := uint64(entryOverhead + extraKeySize(&s.Load))
+	return setting.Size(max(transport.MaxEntrySize(path.Chunking, maxFrameSize), overhead) - overhead)
+}
+
+// HasOversizedValues reports whether the load puts values above [MaxValueSize] into nodes that reject them.
+func HasOversizedValues(s *variant.Spec) bool {
+	isReadOnly := s.Op == param.OpGet.Value || s.Op == param.OpScan.Value
+	// A packed entry is limited by the message size, even if there is no follower to send it to.
+	limitsEntries := s.HasFollowers() || WritePath(s).Packing == node.PackingPacked
+	return s.ConfiguresNodes() && limitsEntries && !isReadOnly && LargestValue(&s.Load) > MaxValueSize(s)
+}

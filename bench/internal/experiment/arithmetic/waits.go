@@ -1,0 +1,104 @@
+package arithmetic
+
+import (
+	"math"
+	"slices"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/internal/experiment/variant"
+	"raftlab/bench/internal/results/param"
+	"raftlab/internal/simnet"
+	"raftlab/kv/node"
+	"raftlab/kv/setting"
+)
+
+// MaxBandwidth is the largest bandwidth that counts as a limit, in bytes per second.
+type MaxBandwidth float64
+
+// AnyBandwidth counts every emulated bandwidth as a limit.
+const AnyBandwidth MaxBandwidth = math.MaxFloat64
+
+// FillableBandwidth returns the bandwidth that carries an operation of every client within one hop of the simulated
+// network. Above it, a closed loop would measure little but the delay of the hops, which stands for no hardware.
+func FillableBandwidth(s *variant.Spec) MaxBandwidth {
+	cfg := &s.Load
+	keysInFlight := float64(cfg.Clients) * max(1, cfg.ScanRatio*float64(cfg.ScanLength.Max))
+	return MaxBandwidth(keysInFlight * float64(MeanValueSize(cfg)+entryOverhead) / simnet.MeanHopDelay.Seconds())
+}
+
+// LoopWaits reports whether an emulated link, interface or disk holds up a closed loop. Every client draws from
+// the same mix, so one type of operation that waits is enough.
+func LoopWaits(s *variant.Spec, b MaxBandwidth) bool {
+	switch {
+	case s.Load.Reads() && responsesWait(s, b):
+		return true
+	case s.Load.Writes():
+		return writesWait(s, b)
+	}
+	// A link's bandwidth does not delay reads, because any number of them share one heartbeat.
+	return ReadsAskQuorum(s) && quorumWaits(s, func(id uint64) bool {
+		return id != cluster.FirstLeader && s.Cluster.LinkConfig(cluster.FirstLeader, id).LinkDelay > 0
+	})
+}
+
+// writesWait reports whether emulated hardware delays every write.
+func writesWait(s *variant.Spec, b MaxBandwidth) bool {
+	c := &s.Cluster
+	leader := c.NodeConfig(cluster.FirstLeader)
+	if b.hasSlowDisk(leader) && leader.RaftLoop != param.LoopEarlyApply.Value {
+		return true
+	}
+	return quorumWaits(s, func(id uint64) bool {
+		if id == cluster.FirstLeader {
+			return b.hasSlowDisk(leader)
+		}
+		link := c.LinkConfig(cluster.FirstLeader, id)
+		return b.isLimit(NICPerFollower(s)) || b.hasSlowLink(link) || b.hasSlowDisk(c.NodeConfig(id))
+	})
+}
+
+// responsesWait reports whether each node that serves reads has an emulated interface.
+func responsesWait(s *variant.Spec, b MaxBandwidth) bool {
+	for _, id := range readServers(s) {
+		if !b.isLimit(s.Cluster.NodeConfig(id).NICBandwidth) {
+			return false
+		}
+	}
+	return true
+}
+
+// CatchUpWaits reports whether anything other than the CPU may limit a node that catches up.
+func CatchUpWaits(s *variant.Spec) bool {
+	isSlow := func(cfg node.Config) bool {
+		return AnyBandwidth.hasSlowDisk(cfg) || cfg.SnapshotRate > 0 || cfg.NICBandwidth > 0
+	}
+	return AnyBandwidth.hasSlowLink(s.Cluster.WorstLink()) || slices.ContainsFunc(s.NodeConfigs(), isSlow)
+}
+
+// quorumWaits reports whether every quorum includes a slow node, which may be the leader.
+func quorumWaits(s *variant.Spec, isSlow func(id uint64) bool) bool {
+	fast := 0
+	for id := uint64(cluster.FirstLeader); id <= uint64(s.Cluster.Nodes); id++ {
+		if !isSlow(id) {
+			fast++
+		}
+	}
+	return fast <= s.Cluster.Nodes/2
+}
+
+func (b MaxBandwidth) isLimit(bandwidth setting.Rate) bool {
+	return bandwidth > 0 && MaxBandwidth(bandwidth) <= b
+}
+
+func (b MaxBandwidth) hasSlowLink(cfg node.Config) bool {
+	return cfg.LinkDelay > 0 || b.isLimit(cfg.LinkBandwidth)
+}
+
+func (b MaxBandwidth) hasSlowDisk(cfg node.Config) bool {
+	return Syncs(cfg) && (cfg.DiskDelay > 0 || b.isLimit(cfg.DiskBandwidth))
+}
+
+// Syncs reports whether a node's writes wait for an fsync.
+func Syncs(cfg node.Config) bool {
+	return cfg.Storage == node.StorageWAL && cfg.Sync != param.SyncNever.Value
+}

@@ -1,0 +1,67 @@
+package feasibility
+
+import (
+	"fmt"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/internal/experiment/arithmetic"
+	"raftlab/bench/internal/experiment/variant"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/param"
+	"raftlab/kv/node"
+)
+
+// unlimited stands between what a simulation cannot measure and the settings that would help.
+const unlimited = " has no limit with cores=0; add "
+
+// simulationReason says why a simulated variant cannot measure a metric. Most reasons concern cores=0, with which
+// computing takes no time.
+func simulationReason(s *variant.Spec, metric string) string {
+	timesCatchUp := metric == results.MetricCatchUp || s.Events.SendsAllKeys()
+	switch {
+	case !s.IsSimulated():
+		return ""
+	case metric == results.MetricPeakMemory:
+		return fmt.Sprintf("metric %s requires topology=multi-process", results.MetricByKey(metric).FlagValue())
+	case s.Cluster.CoresOf(cluster.FirstLeader) > 0:
+		return ""
+	case metric == results.MetricLeaderCPU:
+		return "metric leader-cpu has no value with cores=0"
+	case timesCatchUp && !arithmetic.CatchUpWaits(s):
+		return "the speed of a catch-up" + unlimited + "link-bandwidth or link-delay"
+	case s.Load.Rate > 0, s.Load.ThinkTime > 0, arithmetic.MeanClientDelay(s) > 0:
+		return ""
+	case !arithmetic.LoopWaits(s, arithmetic.AnyBandwidth):
+		return unlimitedLoopReason(s)
+	case !arithmetic.LoopWaits(s, arithmetic.FillableBandwidth(s)):
+		return fmt.Sprintf("clients=%d with value-size=%s cannot fill the emulated bandwidth, so a closed loop",
+			s.Load.Clients, s.Load.SmallSizes()) + unlimited + "a rate, or a delay such as client-delay"
+	}
+	return ""
+}
+
+// unlimitedLoopReason names the settings that would limit a closed loop which waits for nothing.
+func unlimitedLoopReason(s *variant.Spec) string {
+	var onServers, onQuorum string
+	if len(s.Cluster.PerNode) > 0 { // some nodes may be slow already
+		onServers, onQuorum = ", on every node that serves them", ", on enough nodes that no quorum avoids it"
+	}
+	slowDisk := "disk-delay"
+	switch {
+	case s.Node.Storage != node.StorageWAL:
+		slowDisk += " with storage=wal"
+	case s.Node.Sync == param.SyncNever.Value:
+		slowDisk += " with sync=batched"
+	}
+
+	switch onlyReads := !s.Load.Writes(); {
+	case onlyReads && !arithmetic.ReadsAskQuorum(s):
+		return "a closed loop of reads that one node serves alone" + unlimited +
+			"a rate, client-delay or nic-bandwidth" + onServers
+	case onlyReads:
+		return "a closed loop of reads" + unlimited + "a rate, or link-delay" + onQuorum
+	case s.Cluster.Nodes == 1:
+		return "a closed loop on one node" + unlimited + "a rate, or " + slowDisk
+	}
+	return "a closed loop" + unlimited + "a rate, link-delay, link-bandwidth, or " + slowDisk + onQuorum
+}

@@ -1,0 +1,80 @@
+package experiment
+
+import (
+	"cmp"
+
+	"raftlab/bench/internal/experiment/variant"
+	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/param"
+)
+
+// Spec returns the typed form of the settings. It has no Preload, which depends on the experiment.
+func (s *Settings) Spec() *variant.Spec {
+	spec := &variant.Spec{
+		Driver:   s.driver(),
+		Cluster:  s.Cluster,
+		Node:     s.Node.Effective(),
+		Client:   s.Client,
+		Op:       s.Op,
+		Load:     s.loadConfig(),
+		LoadTime: s.loadTime,
+		Events:   s.Events,
+	}
+	spec.Client.SystemSettings = s.own.byTarget[s.Target]
+	spec.Cluster.Node = *cmp.Or(s.underived, &s.Node)
+	if len(s.Cluster.PerNode) > 0 {
+		spec.Cluster.PerNode = map[string]string{}
+	}
+	for key, value := range s.Cluster.PerNode { // a key may name nodes that only a larger variant has
+		if fitted, applies := s.Cluster.FitKey(key); applies {
+			spec.Cluster.PerNode[fitted] = value
+		}
+	}
+	return spec
+}
+
+// loadConfig returns s.Load with the operations and the value sizes that the other settings select.
+func (s *Settings) loadConfig() load.Config {
+	cfg := s.Load
+	if s.LargeValueSize > 0 {
+		cfg.Large = load.LargeValues{Size: int(s.LargeValueSize), Ratio: s.LargeValueRatio}
+	}
+	if s.ValueSize.IsFixed() {
+		cfg.ValueSize = int(s.ValueSize.Max())
+	} else {
+		cfg.ValueSizes = s.ValueSize
+	}
+
+	ratio := func(op string, mixed float64) float64 {
+		switch s.Op {
+		case param.OpMixed.Value:
+			return mixed
+		case op:
+			return 1
+		}
+		return 0
+	}
+	cfg.ReadRatio = ratio("get", cfg.ReadRatio)
+	cfg.ScanRatio = ratio("scan", cfg.ScanRatio)
+	cfg.InsertRatio = ratio("insert", cfg.InsertRatio)
+	cfg.RMWRatio = ratio("rmw", cfg.RMWRatio)
+	return cfg
+}
+
+// specOf returns the whole spec of a variant with the given effective settings.
+func (e *Experiment) specOf(s *Settings) *variant.Spec {
+	spec := s.Spec()
+	preload := &spec.Preload
+	// If memory is the result, it depends on the number of keys.
+	preload.HasGivenKeys = e.IsExplicit(param.Keys.Name) || s.hasWorkload() || e.Metric == results.MetricPeakMemory
+	timesTransfer := e.Fixed.has(param.Keys.Name) && (s.Events.SendsAllKeys() || e.Metric == results.MetricCatchUp)
+	onlyWrites := s.Op == param.OpPut.Value || s.Op == param.OpInsert.Value
+	preload.IsNeeded = preload.HasGivenKeys || timesTransfer || !onlyWrites
+
+	// The user's rate protects a cluster that others may be using. That of a built-in experiment is no limit.
+	if spec.IsExternal() && e.IsExplicit(param.Rate.Name) {
+		preload.MaxRate = load.RateLimit(s.Load.Rate)
+	}
+	return spec
+}

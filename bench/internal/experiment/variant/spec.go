@@ -1,0 +1,110 @@
+// Package variant describes one configuration to measure, in typed values.
+//
+// Package experiment resolves names, text, presets and defaults once, and produces a [Spec] for each variant.
+// The lab, the studies and packages arithmetic and feasibility read only that.
+package variant
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/results/eventscript"
+	"raftlab/kv/node"
+)
+
+// Spec is a target, its load and its events. Except for Driver and Client.SystemSettings, it can be sent to another
+// process as JSON.
+type Spec struct {
+	// Driver starts the target, and says what it supports.
+	Driver *driver.Driver `json:"-"`
+	// Cluster describes the servers. Its Node holds the values as they were given, because each node derives the
+	// unset ones from its own settings and its own build. Its PerNode names only nodes that the cluster has.
+	Cluster cluster.Config
+	// Node is Cluster.Node with the derived values. It does not reflect Cluster.PerNode.
+	Node node.Config
+	// Client configures the clients. It lacks what only running servers can tell, such as their endpoints.
+	Client driver.Options
+
+	// Op is the type of the operations, or "mixed". Load has their ratios either way.
+	Op string
+	// Load configures the load generator.
+	Load load.Config
+	// LoadTime is how long the load is planned to run in a trial, which determines how many keys it inserts.
+	LoadTime time.Duration
+	// Events lists the faults to inject during each trial.
+	Events eventscript.Script
+	// Preload describes how a trial writes the keys before its load.
+	Preload Preload
+}
+
+// Preload describes how a trial writes the keys before its load. The zero value writes none.
+type Preload struct {
+	// IsNeeded reports that all keys must exist when the load begins.
+	IsNeeded bool
+	// HasGivenKeys reports that their number matters to the user, so that it may be large.
+	HasGivenKeys bool
+	// MaxRate limits the requests of the preload, and of all other work that is not measured. It is 0 if
+	// there is no limit.
+	MaxRate load.RateLimit
+}
+
+// Clone returns a copy that shares only Driver and Client.SystemSettings with s. Nobody may modify those.
+func (s *Spec) Clone() *Spec {
+	clone := *s
+	clone.Cluster.PerNode = maps.Clone(s.Cluster.PerNode)
+	clone.Cluster.Explicit = slices.Clone(s.Cluster.Explicit)
+	clone.Load.ValueSizes = slices.Clone(s.Load.ValueSizes)
+	clone.Events = slices.Clone(s.Events)
+	return &clone
+}
+
+// InProcess reports whether the nodes run inside this process, in real time.
+func (s *Spec) InProcess() bool { return s.Cluster.Topology == cluster.InProcess }
+
+// IsSimulated reports whether the nodes and the clients run in virtual time.
+func (s *Spec) IsSimulated() bool { return s.Cluster.Topology == cluster.Simulated }
+
+// IsExternal reports whether someone other than raftbench has started the servers.
+func (s *Spec) IsExternal() bool { return s.Cluster.Topology == cluster.External }
+
+// ConfiguresNodes reports whether raftbench starts the servers with raftkv's settings, so that Node describes them.
+func (s *Spec) ConfiguresNodes() bool { return !s.IsExternal() && s.Driver.Supports.RaftkvSettings }
+
+// StartsServer reports whether raftbench starts raftkv binaries.
+func (s *Spec) StartsServer() bool {
+	return s.Cluster.Topology == cluster.MultiProcess && s.Driver.Supports.ServerBin
+}
+
+// HasFollowers reports whether raftbench starts a follower, if only by an event.
+func (s *Spec) HasFollowers() bool {
+	return !s.IsExternal() && (s.Cluster.Nodes > 1 || s.Events.Has(eventscript.Action.AddsNode))
+}
+
+// NodeConfigs returns the effective settings of each node, in the order of their IDs.
+func (s *Spec) NodeConfigs() []node.Config {
+	var configs []node.Config
+	for i := range s.Cluster.Nodes {
+		configs = append(configs, s.Cluster.NodeConfig(uint64(i)+1).Effective())
+	}
+	return configs
+}
+
+// EmulatesHardware reports whether any link, interface, disk or CPU is emulated.
+func (s *Spec) EmulatesHardware() bool {
+	c := &s.Cluster
+	link := c.WorstLink()
+	if link.LinkDelay > 0 || link.LinkJitter > 0 || link.LinkBandwidth > 0 || link.LinkLoss > 0 || c.HasCPUs() {
+		return true
+	}
+	for i, cfg := range s.NodeConfigs() {
+		hasSlowDisk := cfg.DiskDelay > 0 || cfg.DiskDelayP99 > 0 || cfg.DiskBandwidth > 0
+		if hasSlowDisk || cfg.NICBandwidth > 0 || c.ClientDelayOf(uint64(i)+1) > 0 {
+			return true
+		}
+	}
+	return false
+}
