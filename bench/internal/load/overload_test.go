@@ -157,3 +157,90 @@ func TestEventsAndOverload(t *testing.T) {
 		}
 	}
 }
+
+// The target falls to a third of its capacity for the last tenth of the window, which may be a passing event.
+func TestBriefQueueAtTheEndIsNoOverload(t *testing.T) {
+	const window = 4 * time.Second
+	c := &Config{Rate: 100}
+	var q queue
+	s := seriesOf(c, window, func(due time.Duration, _ bool) time.Duration {
+		if due >= window*9/10 {
+			return q.serve(due, 20*time.Millisecond)
+		}
+		return q.serve(due, 5*time.Millisecond)
+	})
+	assert.False(t, s.showsOverload(newNominalLoad(c), window))
+}
+
+// The delay must grow by 2% of the window, but by at least 100 ms, and 1 s is always enough.
+func TestNeededGrowthDependsOnTheWindow(t *testing.T) {
+	const ms = time.Millisecond
+	for name, tt := range map[string]struct {
+		window, growth time.Duration
+		want           bool
+	}{
+		"jitter in a short window":   {window: time.Second, growth: 90 * ms},
+		"a queue in a short window":  {window: time.Second, growth: 200 * ms, want: true},
+		"a drift in a longer window": {window: 30 * time.Second, growth: 400 * ms},
+		"a backlog in a long window": {window: 200 * time.Second, growth: 2 * time.Second, want: true},
+	} {
+		const operations = 640
+		c := &Config{Rate: operations / tt.window.Seconds()}
+		var q queue
+		s := seriesOf(c, tt.window, func(due time.Duration, _ bool) time.Duration {
+			return q.serve(due, (tt.window+tt.growth)/operations)
+		})
+		assert.Equal(t, tt.want, s.showsOverload(newNominalLoad(c), tt.window), name)
+	}
+}
+
+// A flow is what a window happens to offer of one class, evenly spaced from a time on.
+type flow struct {
+	class       Class
+	size        int
+	from, gap   time.Duration
+	serviceTime time.Duration
+}
+
+// seriesOfFlows returns the series of a target that has a queue for each flow.
+func seriesOfFlows(window time.Duration, flows ...flow) *delaySeries {
+	s := &delaySeries{}
+	for _, f := range flows {
+		var q queue
+		for due := f.from; due < window; due += f.gap {
+			s.add(f.class, f.size, due, q.serve(due, f.serviceTime))
+		}
+	}
+	return s
+}
+
+// The rate calls for a put and a get of 1,000 bytes every 20 ms, which would take the target 16 ms.
+func TestWindowThatOffersMoreThanItsRateIsNoOverload(t *testing.T) {
+	const ms, window = time.Millisecond, 2 * time.Second
+	load := newNominalLoad(&Config{Rate: 100, ReadRatio: 0.5, ValueSize: 1000})
+	gets := flow{class: SmallGet, size: 1000, gap: 20 * ms, serviceTime: ms}
+	for name, puts := range map[string]flow{
+		"twice as many puts":              {size: 1000, gap: 10 * ms, serviceTime: 16 * ms},
+		"twice as many, of half the size": {size: 500, gap: 10 * ms, serviceTime: 16 * ms},
+		"twice the size, on a link":       {size: 2000, gap: 20 * ms, serviceTime: 32 * ms},
+	} {
+		assert.False(t, seriesOfFlows(window, puts, gets).showsOverload(load, window), name)
+	}
+}
+
+// An operation that overtakes the queue, and ends before the next is due, does not show that the target was idle.
+func TestOvertakingDoesNotHideAnOverload(t *testing.T) {
+	const window, gap = 8 * time.Second, 200 * time.Millisecond
+	c := &Config{Rate: 1 / gap.Seconds()}
+	var q queue
+	s := seriesOf(c, window, func(due time.Duration, _ bool) time.Duration {
+		switch {
+		case due == 0:
+			return time.Millisecond
+		case due/gap%8 == 5:
+			return gap / 4
+		}
+		return q.serve(due, 2*gap)
+	})
+	assert.True(t, s.showsOverload(newNominalLoad(c), window))
+}

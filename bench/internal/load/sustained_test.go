@@ -107,3 +107,65 @@ func TestMeanSmallSizeFollowsTheKeys(t *testing.T) {
 	many := Config{ValueSizes: mix, Keys: 1e6, KeyDistribution: Uniform}
 	assert.InEpsilon(t, mix.Mean(), many.meanSmallSize(), 0.01)
 }
+
+// One client sends for a second, and then has 100 ms for its backlog.
+func TestVerdictOfAnOpenLoop(t *testing.T) {
+	const ms = time.Millisecond
+	slowAt := func(at, latency time.Duration) handler {
+		return withSlowdowns(ms, slowdown{from: at, to: at + ms, latency: latency})
+	}
+	for name, tt := range map[string]struct {
+		rate                     float64
+		handle                   handler
+		overloaded, inconclusive bool
+	}{
+		"far below the capacity":          {rate: 100, handle: fixedLatency(ms)},
+		"a single operation":              {rate: 1, handle: fixedLatency(ms)},
+		"twice the capacity":              {rate: 100, handle: fixedLatency(20 * ms), overloaded: true},
+		"too few responses for a trend":   {rate: 100, handle: fixedLatency(400 * ms), overloaded: true},
+		"a late response":                 {rate: 100, handle: slowAt(990*ms, 300*ms), inconclusive: true},
+		"a lost response":                 {rate: 100, handle: slowAt(990*ms, time.Hour), inconclusive: true},
+		"a stall leaves most work unsent": {rate: 100, handle: slowAt(300*ms, 2*time.Second), inconclusive: true},
+	} {
+		c := testPlan()
+		c.Clients = 1
+		c.Rate = tt.rate
+		c.BacklogTimeout = 100 * ms
+		r := runInFakeTime(t, c, tt.handle)
+		assert.Equal(t, tt.overloaded, r.Overloaded, name)
+		assert.Equal(t, tt.inconclusive, r.Inconclusive, name)
+	}
+}
+
+// The rate calls for a put and a get of 1,000 bytes every 200 ms. The target keeps up with whatever it is offered.
+func TestRateThatWasNeverOfferedIsNotSustained(t *testing.T) {
+	const ms, window = time.Millisecond, 5 * time.Second
+	load := newNominalLoad(&Config{Rate: 10, ReadRatio: 0.5, ValueSize: 1000})
+	for name, tt := range map[string]struct {
+		size         int
+		gap, latency time.Duration
+		want         bool
+	}{
+		"the full rate":                       {size: 1000, gap: 200 * ms, latency: ms, want: true},
+		"too few operations":                  {size: 1000, gap: 500 * ms, latency: ms},
+		"too few, with a long latency":        {size: 1000, gap: 500 * ms, latency: 400 * ms},
+		"enough operations, but small ones":   {size: 400, gap: 200 * ms, latency: ms},
+		"enough bytes, but in too few values": {size: 2500, gap: 500 * ms, latency: ms},
+	} {
+		gets := flow{class: SmallGet, size: tt.size, gap: tt.gap, serviceTime: tt.latency}
+		puts := flow{class: SmallPut, size: tt.size, from: tt.gap / 2, gap: tt.gap, serviceTime: tt.latency}
+		assert.Equal(t, tt.want, seriesOfFlows(window, gets, puts).showsSustained(load, window), name)
+	}
+}
+
+func TestEarlyOperationThatEndsLastIsABacklog(t *testing.T) {
+	const window = 4 * time.Second
+	c := &Config{Rate: 100}
+	s := seriesOf(c, window, func(due time.Duration, _ bool) time.Duration {
+		if due == window/2 {
+			return window
+		}
+		return time.Millisecond
+	})
+	assert.False(t, s.showsSustained(newNominalLoad(c), window))
+}
