@@ -205,3 +205,31 @@ func TestInterruptedWindowStatesItsExpectedLength(t *testing.T) {
 		assert.Equal(t, c.Duration, r.Plan.Duration)
 	})
 }
+
+// Scans of 16 MiB give the window enough bytes and operations in half of its planned length.
+func TestUnsettledTargetGetsThePlannedWindow(t *testing.T) {
+	for _, isUnsettled := range []bool{false, true} {
+		c := countedPlan()
+		c.Clients = 1
+		c.ScanRatio = 1
+		c.ScanLength = ScanLength{Min: 1 << 16, Max: 1 << 16}
+		c.ValueSize = 256
+		c.Duration = 2 * time.Second
+		c.Counting.IsUnsettled = func() bool { return isUnsettled }
+		r := runInFakeTime(t, c, func(_ context.Context, _ time.Duration, op *Op) Result {
+			time.Sleep(5 * time.Millisecond)
+			return Result{Scanned: op.Range.Limit}
+		})
+		assert.Equal(t, isUnsettled, r.Window() >= c.Duration, "the window has lasted %v", r.Window())
+	}
+}
+
+func TestCountedWindowKeepsWhatTheUserHasPlanned(t *testing.T) {
+	c := countedPlan()
+	c.Duration = 1250 * time.Millisecond
+	c.Interval = 500 * time.Millisecond
+	c.Counting.SetsInterval = false
+	r := runInFakeTime(t, c, fixedLatency(20*time.Millisecond))
+	assert.InDelta(t, c.Duration, r.Window(), 1, "the planned length is not rounded")
+	assert.Equal(t, c.Interval, r.Intervals[0].Length)
+}

@@ -60,3 +60,27 @@ func TestOpenLoopAddsFewClientsForASaturatedTarget(t *testing.T) {
 		assert.InEpsilon(t, 100*maxQueueDelay.Seconds(), r.Plan.Clients, 0.1)
 	})
 }
+
+// An early error says nothing about the latency, and must not make a distant target look saturated.
+func TestOpenLoopAddsClientsAfterAFastError(t *testing.T) {
+	const latency = 200 * time.Millisecond
+	synctest.Test(t, func(t *testing.T) {
+		c := testPlan()
+		c.Rate = 200
+		c.MaxClients = 100
+		r, err := Run(t.Context(), c, newFakeTarget(func(ctx context.Context, since time.Duration, op *Op) Result {
+			if since == 0 {
+				return failsAfter(time.Millisecond)(ctx, since, op)
+			}
+			return sleep(ctx, latency)
+		}), Hooks{})
+		require.NoError(t, err)
+		assert.True(t, isNear(r.ResponseAll().Max(), latency), "no operation waits for a client")
+	})
+}
+
+func TestClosedLoopAddsNoClients(t *testing.T) {
+	c := testPlan()
+	c.MaxClients = 2 * c.Clients
+	assert.Equal(t, c.Clients, runInFakeTime(t, c, fixedLatency(100*time.Millisecond)).Plan.Clients)
+}

@@ -170,3 +170,68 @@ func TestCountSliceKeepsErrorRate(t *testing.T) {
 		assert.EqualValues(t, 10, rec.Intervals[1].Errors, "the errors of the second long slice")
 	})
 }
+
+// The first operation outlasts the drain timeout, and all others end just before it.
+func TestSliceStallsAtItsDrainTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cfg := testPlan()
+		cfg.Clients = 2
+		cfg.DrainTimeout = time.Second
+		cfg.RecoveryTimeout = time.Minute // only Run waits for a recovery
+		var sent atomic.Int64
+		s, err := NewPool(t.Context(), cfg, senderTarget(func(ctx context.Context, _ *Op) Result {
+			if sent.Add(1) == 1 {
+				return sleep(ctx, 1500*time.Millisecond)
+			}
+			return sleep(ctx, 900*time.Millisecond)
+		}))
+		require.NoError(t, err)
+		defer s.Close()
+
+		_, err = s.RunSlice(t.Context(), 0, 100*time.Millisecond)
+		require.NoError(t, err)
+		assert.True(t, s.Stalled, "the other client's response must not restart the timeout")
+		_, err = s.RunSlice(t.Context(), 0, 100*time.Millisecond)
+		require.NoError(t, err)
+		assert.True(t, s.Stalled, "a good slice does not undo a stall")
+	})
+}
+
+func TestSliceOfWarmup(t *testing.T) {
+	const latency = 10 * time.Millisecond
+	for name, tt := range map[string]struct {
+		lengths LengthRange
+		slowest time.Duration
+	}{
+		"fixed lengths need no latency": {},
+		"the latency sizes the window":  {lengths: LengthRange{Max: time.Minute}, slowest: latency},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			cfg := testPlan()
+			cfg.Warmup = 10 * latency
+			cfg.DurationRange = tt.lengths
+			s, err := NewPool(t.Context(), cfg, newFakeTarget(fixedLatency(latency)))
+			require.NoError(t, err)
+			defer s.Close()
+			iv, err := s.RunSlice(t.Context(), cfg.Warmup, 0)
+			require.NoError(t, err)
+			assert.Equal(t, tt.slowest, iv.SlowestLatency, name)
+			assert.EqualValues(t, 10*cfg.Clients, iv.Operations, "%s: the clients of a slice do not pause", name)
+			assert.Zero(t, s.Measurement().Operations, name)
+		})
+	}
+}
+
+func TestClientsThatBackOffSendNothingOnceTheirPoolIsClosed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cfg := testPlan()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond+minBackoff/2) // in the first backoff
+		defer cancel()
+		target := newRequestLog(func(int) error { return errors.New("down") })
+		s, err := NewPool(ctx, cfg, target)
+		require.NoError(t, err)
+		_, err = s.RunSlice(t.Context(), 0, time.Second)
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		assert.Equal(t, cfg.Clients, target.count(0, time.Hour))
+	})
+}

@@ -133,3 +133,15 @@ func TestBacklogIsNotAFailure(t *testing.T) {
 		})
 	}
 }
+
+// Thousands of clients would flood a target that is trying to recover.
+func TestOnlyOneClientProbes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := testPlan()
+		c.RecoveryTimeout = time.Second
+		target := newRequestLog(func(int) error { return errors.New("down") })
+		_, err := Run(t.Context(), c, target, Hooks{})
+		require.NoError(t, err)
+		assert.LessOrEqual(t, target.count(c.Duration, time.Hour), int(c.RecoveryTimeout/probeInterval))
+	})
+}

@@ -379,6 +379,80 @@ func TestDrainTimeout(t *testing.T) {
 	})
 }
 
+// Only a counted closed loop waits for as long as its window, which it has fitted to its slowest operations.
+func TestDrainOfALongWindow(t *testing.T) {
+	for name, tt := range map[string]struct {
+		rate     float64
+		counting *Counting
+		want     time.Duration
+	}{
+		"a closed loop":         {want: time.Second},
+		"a counted closed loop": {counting: &Counting{}, want: 5 * time.Second},
+		"a counted open loop":   {counting: &Counting{}, rate: 1, want: time.Second},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c := testPlan()
+			c.Rate = tt.rate
+			c.Counting = tt.counting
+			c.Duration = 5 * time.Second
+			c.DrainTimeout = time.Second
+			r, err := Run(t.Context(), c, newFakeTarget(fixedLatency(time.Hour)), Hooks{})
+			require.NoError(t, err)
+			assert.Equal(t, tt.want, time.Since(r.End), name)
+		})
+	}
+}
+
+// The clients have claimed the next four operations when the interrupt comes.
+func TestInterruptedOpenLoopSendsNothingMore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		interrupt, cancel := context.WithTimeout(t.Context(), 250*time.Millisecond)
+		defer cancel()
+		c := testPlan()
+		c.Rate = 10
+		target := newRequestLog(func(int) error { return nil })
+		_, err := Run(t.Context(), c, target, Hooks{Interrupt: interrupt.Done()})
+		require.NoError(t, err)
+		assert.Equal(t, 3, target.count(0, time.Hour))
+	})
+}
+
+// The operations in flight at an interrupt have no end, so nothing would balance those at the start.
+func TestInterruptedWindowIsNotProrated(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		interrupt, cancel := context.WithTimeout(t.Context(), 550*time.Millisecond)
+		defer cancel()
+		c := testPlan()
+		c.Warmup = 50 * time.Millisecond
+		target := newFakeTarget(fixedLatency(100 * time.Millisecond))
+		r, err := Run(t.Context(), c, target, Hooks{Interrupt: interrupt.Done()})
+		require.NoError(t, err)
+		assert.InEpsilon(t, 40, r.OpsPerSecond(), 1e-6)
+	})
+}
+
+// One client has a latency of 10 ms, and so completes five operations in each step.
+func TestWarmUpEnds(t *testing.T) {
+	const ms = time.Millisecond
+	for name, tt := range map[string]struct {
+		handle          handler
+		operations      uint64
+		timeLimit, want time.Duration
+	}{
+		"with enough operations": {handle: fixedLatency(10 * ms), operations: 20, timeLimit: time.Second, want: 200 * ms},
+		"at the time limit":      {handle: fixedLatency(10 * ms), operations: 20, timeLimit: 100 * ms, want: 100 * ms},
+		"if all operations fail": {handle: failsAfter(50 * ms), operations: 20, timeLimit: time.Second, want: 50 * ms},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c := testPlan()
+			c.Clients = 1
+			target := newFakeTarget(tt.handle)
+			require.NoError(t, WarmUp(t.Context(), c, target, tt.operations, tt.timeLimit), name)
+			assert.InDelta(t, tt.want, time.Since(target.base), float64(minBackoff), name)
+		})
+	}
+}
+
 func TestRunStopsOnCancellation(t *testing.T) {
 	for _, at := range []time.Duration{500 * time.Millisecond, 2505 * time.Millisecond} {
 		for _, rate := range []float64{0, 50} {
@@ -398,21 +472,31 @@ func TestRunStopsOnCancellation(t *testing.T) {
 	}
 }
 
-// A message that names a cause outranks timeouts, and one from the window those of the warm-up.
 func TestFirstErrorIsInformative(t *testing.T) {
-	c := testPlan()
-	c.Warmup = time.Second
-	r := runInFakeTime(t, c, func(_ context.Context, since time.Duration, _ *Op) Result {
-		time.Sleep(10 * time.Millisecond)
-		switch {
-		case since < c.Warmup/2:
-			return Result{Err: status.Error(codes.Aborted, "starting")}
-		case since < c.Warmup+c.Duration*3/4:
-			return Result{Err: status.Error(codes.DeadlineExceeded, "no response")}
-		}
-		return Result{Err: status.Error(codes.Unavailable, "raise the limit")}
-	})
-	assert.Contains(t, r.FirstError, "raise the limit")
+	var (
+		starting = status.Error(codes.Aborted, "starting")
+		timeout  = status.Error(codes.DeadlineExceeded, "no response")
+		full     = status.Error(codes.ResourceExhausted, "raise the limit")
+		noLeader = status.Error(codes.Unavailable, "no leader")
+	)
+	for name, tt := range map[string]struct {
+		results []error // the first is that of the warm-up
+		want    error
+	}{
+		"a cause outranks timeouts":           {results: []error{nil, timeout, timeout, noLeader}, want: noLeader},
+		"the most common code wins":           {results: []error{nil, noLeader, full, full}, want: full},
+		"the window outranks the warm-up":     {results: []error{starting, timeout, nil, nil}, want: timeout},
+		"the warm-up is better than no error": {results: []error{starting, nil, nil, nil}, want: starting},
+	} {
+		c := testPlan()
+		c.Rate = 1
+		c.Warmup = time.Second
+		c.Duration = 3 * time.Second
+		r := runInFakeTime(t, c, func(_ context.Context, since time.Duration, _ *Op) Result {
+			return Result{Err: tt.results[since/time.Second]}
+		})
+		assert.Equal(t, tt.want.Error(), r.FirstError, name)
+	}
 }
 
 func TestErrorsAreCountedByCode(t *testing.T) {

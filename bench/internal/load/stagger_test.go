@@ -42,3 +42,28 @@ func TestStaggerStaysOutOfTheWindow(t *testing.T) {
 		}
 	}
 }
+
+// A single client has nobody to be in step with, and think times already spread the clients.
+func TestOnlyClientsInStepAreStaggered(t *testing.T) {
+	const latency = 100 * time.Millisecond
+	for name, cfg := range map[string]Config{
+		"one client":   {Clients: 1, Keys: 1},
+		"a think time": {Clients: 4, Keys: 1, ThinkTime: latency},
+	} {
+		// Without a warm-up, there is no room for a pause.
+		sendTimes := func(warmup time.Duration) (times []time.Duration) {
+			var mu sync.Mutex
+			c := Plan{Config: cfg, Warmup: warmup, Duration: time.Second}
+			runInFakeTime(t, c, func(ctx context.Context, since time.Duration, _ *Op) Result {
+				mu.Lock()
+				if since < time.Second {
+					times = append(times, since)
+				}
+				mu.Unlock()
+				return sleep(ctx, latency)
+			})
+			return times
+		}
+		assert.Equal(t, sendTimes(0), sendTimes(time.Second), name)
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -180,6 +181,7 @@ func TestSlowOperationsExtendTheLengths(t *testing.T) {
 	}{
 		"fast":          {handle: fixedLatency(7 * ms), warmup: 300 * ms, window: time.Second},
 		"slow":          {handle: fixedLatency(290 * ms), warmup: 1200 * ms, window: 3200 * ms},
+		"very slow":     {handle: fixedLatency(1220 * ms), warmup: 5100 * ms, window: 13_700 * ms},
 		"at the caps":   {handle: fixedLatency(4100 * ms), warmup: 10 * time.Second, window: 20 * time.Second},
 		"fixed warm-up": {handle: fixedLatency(290 * ms), fixedWarmup: true, warmup: 300 * ms, window: 3 * time.Second},
 		"fixed window":  {handle: fixedLatency(290 * ms), fixedWindow: true, warmup: 1200 * ms, window: time.Second},
@@ -212,7 +214,7 @@ func thinLink(isPaced bool) handler {
 		mu.Lock()
 		transfer := time.Duration(len(op.Value)) * time.Microsecond
 		freeAt = max(freeAt, since) + transfer
-		if isPaced && !op.Large {
+		if isPaced && len(op.Value) < 1<<20 {
 			overtaken += transfer
 			mu.Unlock()
 			return sleep(ctx, 50*time.Millisecond)
@@ -278,6 +280,12 @@ func TestOvertakingDoesNotDistortBytes(t *testing.T) {
 		c.Duration = 2500 * time.Millisecond
 		assert.InEpsilon(t, 1e6, runInFakeTime(t, c, thinLink(true)).BytesPerSecond(), 0.015, seed)
 	}
+
+	c := mixedSizes(0)
+	c.Duration = 2500 * time.Millisecond
+	c.Large = LargeValues{}
+	c.ValueSizes = parseMix(t, "256:99+1MiB:1")
+	assert.InEpsilon(t, 1e6, runInFakeTime(t, c, thinLink(true)).BytesPerSecond(), 0.015, "the same as a mix")
 }
 
 // The mean latency is low, because small values overtake. The large ones queue for longer than the
@@ -290,4 +298,46 @@ func TestSlowestClassSizesTheWindow(t *testing.T) {
 	assert.Equal(t, c.DurationRange.Max, r.Window())
 	assert.Zero(t, r.Unfinished)
 	assert.InEpsilon(t, 1e6, r.BytesPerSecond(), 0.01)
+}
+
+// The window has a single response, but no operation outlasts it.
+func TestOneResponseCanShowTheThroughput(t *testing.T) {
+	c := testPlan()
+	c.Clients = 1
+	assert.InEpsilon(t, 1/0.6, runInFakeTime(t, c, fixedLatency(600*time.Millisecond)).OpsPerSecond(), 1e-6)
+}
+
+// The responses to the warm-up arrive in the window, but its own operations hang.
+func TestWindowWithoutOperationsHasNoThroughput(t *testing.T) {
+	c := testPlan()
+	c.Rate = 2
+	c.Warmup = time.Second
+	r := runInFakeTime(t, c, func(ctx context.Context, since time.Duration, _ *Op) Result {
+		if since >= c.Warmup {
+			return sleep(ctx, time.Hour)
+		}
+		return sleep(ctx, 1500*time.Millisecond)
+	})
+	assert.Zero(t, r.OpsPerSecond())
+}
+
+// One client's put is slow and crosses the start of the window. Those of the other overtake it, and then
+// become as slow.
+func TestOvertakingMattersOnlyForBytesOfMixedSizes(t *testing.T) {
+	run := func(sizes SizeMix) *Measurement {
+		c := testPlan()
+		c.Clients = 2
+		c.ValueSizes = sizes
+		c.Warmup = 10 * time.Millisecond
+		var sent atomic.Int64
+		return runInFakeTime(t, c, func(ctx context.Context, since time.Duration, _ *Op) Result {
+			if sent.Add(1) == 1 || since > 400*time.Millisecond {
+				return sleep(ctx, 500*time.Millisecond)
+			}
+			return sleep(ctx, 20*time.Millisecond)
+		})
+	}
+	fixed, mixed := run(nil), run(SizeMix{{Min: 32, Max: 33, Weight: 1}})
+	assert.InEpsilon(t, 32*fixed.OpsPerSecond(), fixed.BytesPerSecond(), 1e-6)
+	assert.InEpsilon(t, fixed.OpsPerSecond(), mixed.OpsPerSecond(), 1e-6)
 }
