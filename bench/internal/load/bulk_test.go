@@ -112,3 +112,37 @@ func TestIsPermanent(t *testing.T) {
 	}
 	assert.NoError(t, Permanent(nil))
 }
+
+// A wrong address must not take the whole stall timeout to show.
+func TestWriteKeysGivesUpEarlyOnATargetThatNeverServed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		down := errors.New("connection refused")
+		begin := time.Now()
+		err := WriteKeys(t.Context(), testConfig(), Bulk{StallTimeout: time.Minute}, failsBetween(0, time.Hour, down), Put)
+		require.ErrorIs(t, err, down)
+		assert.Less(t, time.Since(begin), 2*time.Second)
+	})
+}
+
+func TestWriteKeysDeletesOnlyItsSubset(t *testing.T) {
+	cfg := Config{Clients: 1, Keys: 10}
+	var bulk Bulk
+	bulk.Subset.Add(2)
+	bulk.Subset.Add(7)
+	var deleted []int
+	require.NoError(t, WriteKeys(t.Context(), cfg, bulk, senderTarget(func(_ context.Context, op *Op) Result {
+		deleted = append(deleted, cfg.KeyIndex(op.Key))
+		return Result{}
+	}), Delete))
+	assert.Equal(t, []int{2, 7}, deleted)
+}
+
+func TestWriteKeysSucceedsIfItIsCanceledAfterItsLastKey(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	target := senderTarget(func(context.Context, *Op) Result {
+		cancel()
+		return Result{}
+	})
+	assert.NoError(t, WriteKeys(ctx, Config{Clients: 1, Keys: 1}, Bulk{}, target, Put))
+}

@@ -102,3 +102,9 @@ func TestHistoryIsTruncated(t *testing.T) {
 		t.Errorf("%d of 10 keys are sampled", len(s.keys))
 	}
 }
+
+// The check accepts any value after a hash of 0, so it would miss a stale read that follows this put.
+func TestPutOfAnEmptyValueHasAHash(t *testing.T) {
+	c := Plan{Config: Config{Clients: 1, Keys: 1}, Duration: time.Second, SampledKeys: 1}
+	assert.NotZero(t, runInFakeTime(t, c, fixedLatency(time.Second)).Histories[0].Accesses[0].ValueHash)
+}

@@ -2,10 +2,12 @@ package load
 
 import (
 	"encoding/json"
+	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/HdrHistogram/hdrhistogram-go"
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"github.com/stretchr/testify/assert"
@@ -37,4 +39,29 @@ func TestMeasurementJSONRoundTrip(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Histograms that cannot be merged without loss would distort the percentiles.
+func TestMeasurementRejectsForeignHistograms(t *testing.T) {
+	const highest = int64(MaxLatency)
+	for name, tt := range map[string]struct {
+		tag       string
+		histogram *hdrhistogram.Histogram
+	}{
+		"an unknown tag": {tag: "swap", histogram: hdrhistogram.New(1, highest, significantDigits)},
+		"fewer digits":   {tag: "put", histogram: hdrhistogram.New(1, highest, significantDigits-1)},
+		"a coarser unit": {tag: "put", histogram: hdrhistogram.New(1000, highest, significantDigits)},
+	} {
+		encoded, err := tt.histogram.Encode(hdrhistogram.V2CompressedEncodingCookieBase)
+		require.NoError(t, err)
+		line := fmt.Appendf(nil, "Tag=%s,0.0,1.0,0.0,%s\n", tt.tag, encoded)
+		data, err := json.Marshal(Measurement{Plan: testPlan(), HlogLines: [][]byte{line}})
+		require.NoError(t, err)
+		assert.ErrorContains(t, json.Unmarshal(data, new(Measurement)), "unexpected tag or bucket layout", name)
+	}
+}
+
+func TestZeroIntervalDoesNotBeginTheWindow(t *testing.T) {
+	assert.False(t, Interval{}.BeginsWindow())
+	assert.True(t, Interval{Warmup: true}.BeginsWindow(), "a load without a warm-up reports this one")
 }

@@ -2,6 +2,7 @@ package load
 
 import (
 	"errors"
+	"maps"
 	"sync"
 	"testing"
 	"time"
@@ -127,4 +128,11 @@ func TestRecorderConcurrently(t *testing.T) {
 	}
 	got := r.acked[0].Load()
 	assert.EqualValues(t, clients*operations-1, got, "highest revision %d", got)
+}
+
+func TestBucketsSkipsEmptyOnes(t *testing.T) {
+	h := NewHistogram()
+	h.Record(5, 2)
+	h.Record(9, 1)
+	assert.Equal(t, map[int64]uint64{5: 2, 9: 1}, maps.Collect(h.Buckets()))
 }

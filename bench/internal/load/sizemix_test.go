@@ -35,11 +35,30 @@ func TestSizeMixSyntax(t *testing.T) {
 		"100+200:1": "needs a weight above 0",
 		"1:0+2:1":   "needs a weight above 0",
 		"1:NaN+2:1": "needs a weight above 0",
+		"1:Inf+2:1": "up to 2147483647",
 	} {
 		assert.ErrorContains(t, new(SizeMix).UnmarshalText([]byte(text)), want, text)
 	}
-	for text, want := range map[string]string{"x": "is not a number", "0-5": "at least 1", "9-2": "write 2-9"} {
+	for text, want := range map[string]string{
+		"x-5": "is not a number",
+		"5-x": "is not a number",
+		"0-5": "at least 1",
+		"9-2": "write 2-9",
+	} {
 		assert.ErrorContains(t, new(ScanLength).UnmarshalText([]byte(text)), want, text)
+	}
+}
+
+// Large values have one size, which exceeds all others.
+func TestSplitLarge(t *testing.T) {
+	for text, want := range map[string]LargeValues{
+		"100:3+4KiB:1":      {Size: 4096, Ratio: 0.25},
+		"4KiB:1+1-100:3":    {Size: 4096, Ratio: 0.25},
+		"100:3+4KiB-8KiB:1": {},
+		"1-8KiB:3+4KiB:1":   {},
+	} {
+		_, large, _ := parseMix(t, text).SplitLarge()
+		assert.Equal(t, want, large, text)
 	}
 }
 

@@ -161,3 +161,15 @@ func TestSampledKeysHaveBothSizes(t *testing.T) {
 	}
 	assert.Len(t, sampled, 2)
 }
+
+func TestFewKeysWithLargeValuesAreAllSampled(t *testing.T) {
+	c := Plan{Config: configWithLargeValues(0.5), Duration: time.Second, SampledKeys: 64}
+	c.Keys = 4
+	assert.Len(t, runInFakeTime(t, c, fixedLatency(100*time.Millisecond)).Histories, c.Keys)
+}
+
+func TestSingleKeyIsLarge(t *testing.T) {
+	c := configWithLargeValues(0.01)
+	c.Keys = 1
+	assert.Len(t, newWorkloads(&c)[0].next().Value, testLargeSize)
+}
