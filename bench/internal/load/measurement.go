@@ -33,7 +33,7 @@ type Measurement struct {
 	// Operations is the number of counted operations that were acknowledged.
 	Operations uint64
 	// EdgeOperations is what prorating the operations that cross an edge of the window adds to
-	// Operations. It may be negative, and is 0 unless Run has completed its window.
+	// Operations. It may be negative, and is 0 unless Run has completed a window with Operations.
 	EdgeOperations float64
 	// EdgeOperationsByClass is the same for each Class on its own, so its sum may differ a little.
 	EdgeOperationsByClass [numClasses]float64

@@ -86,7 +86,7 @@ func Run(ctx context.Context, plan Plan, target Target, hooks Hooks) (*Measureme
 		e.delays.judgeRate(r)
 	}
 	r.ThroughputUnknown = e.edges.outlast(r, &w)
-	if !r.Interrupted && (e.pacer == nil || r.Operations > 0) {
+	if !r.Interrupted && r.Operations > 0 {
 		e.edges.prorate(r, &w)
 	}
 	for i := range r.Histories {
