@@ -45,7 +45,7 @@ func (c *client) acceptFailure(ctx context.Context, o *operation) bool {
 	if !e.handleError(ctx, o.op.class(), o.due, o.result.Err) {
 		return false
 	}
-	if !e.countsByDueTime() && o.end >= e.windowEnd() && !c.needsFirstSample() {
+	if !e.countsByDueTime() && o.end >= e.windowEnd() {
 		// The sender retried the operation until after the window, so the window cannot count it.
 		e.abandon(o.op.class(), o.due)
 		return false
@@ -106,7 +106,7 @@ func (e *execution) count(result *Result) {
 // handleError classifies the error of an operation and reports whether the client may continue.
 func (e *execution) handleError(ctx context.Context, class Class, due time.Duration, err error) bool {
 	switch {
-	case ctx.Err() != nil || e.stopped.Load():
+	case ctx.Err() != nil:
 		// The execution canceled the operation, so the error is not the target's.
 		e.abandon(class, due)
 		return false

@@ -125,8 +125,8 @@ func (c *client) waitInOpenLoop(ctx context.Context, o *operation) bool {
 	}
 
 	// A cut also ends the wait, and may have moved the end of the window before the operation.
-	isCanceled := c.schedule.Wait(due-e.now()) != nil && ctx.Err() != nil
-	if isCanceled || due >= e.windowEnd() {
+	_ = c.schedule.Wait(due - e.now())
+	if ctx.Err() != nil || due >= e.windowEnd() {
 		return false
 	}
 	o.start = e.now()

@@ -12,7 +12,7 @@ const maxQueueDelay = time.Second
 // that the next operation finds one. Its times count from the start of the load. It is safe for
 // concurrent use.
 type growth struct {
-	limit   int64 // 0 if the number of clients is fixed
+	limit   int64 // Config.MaxClients, or 0 in a closed loop
 	clients atomic.Int64
 	free    atomic.Int64 // the clients that have no operation in flight
 	// start starts the client with the given number in the background.
@@ -23,7 +23,7 @@ type growth struct {
 }
 
 func (g *growth) init(cfg *Config, start func(client int)) {
-	if cfg.isOpenLoop() && cfg.MaxClients > cfg.Clients {
+	if cfg.isOpenLoop() {
 		g.limit = int64(cfg.MaxClients)
 	}
 	g.clients.Store(int64(cfg.Clients))

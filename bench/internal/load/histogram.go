@@ -106,7 +106,7 @@ func (h *Histogram) MeanOfLargest(share float64) float64 {
 	}
 	count := share * float64(h.total)
 	sum := 0.0
-	for i, left := h.high-1, count; i >= h.low && left > 0; i-- {
+	for i, left := h.high-1, count; i >= h.low; i-- {
 		n := min(left, float64(h.counts[i]))
 		sum += n * float64(bucketUpperBound(i)+bucketUpperBound(i-1)+1) / 2
 		left -= n

@@ -224,7 +224,7 @@ func (r *Measurement) addInterval(iv *Interval, c *counts) {
 	var tags []string
 	shares := r.Plan.classShares()
 	for class, tag := range r.Plan.classTags() {
-		if tag != "" && (shares[class] > 0 || c.response[class].TotalCount() > 0) {
+		if shares[class] > 0 {
 			tags = append(tags, tag, tag+serviceTagSuffix)
 		}
 	}

@@ -71,9 +71,9 @@ func (p *Pool) Close() { p.cancel(nil) }
 // interval. It records the operations that start after skip with their full latency, so a slow
 // operation is never truncated. If length is 0, the whole slice is warm-up.
 //
-// In a closed loop, the length of the interval is the mean time that the clients spent on the
-// recorded operations. With the nominal length, the throughput of slow operations would depend on
-// how many of them happen to fit into a slice.
+// The length of the interval is the mean time that the clients spent on the recorded operations.
+// With the nominal length, the throughput of slow operations would depend on how many of them
+// happen to fit into a slice.
 //
 // Operations without a response after Plan.DrainTimeout are abandoned and counted as Unfinished.
 // RunSlice fails if ctx is done, or if an operation returns a permanent error, which also closes
@@ -106,7 +106,7 @@ func (p *Pool) newSlice(skip, length time.Duration) *execution {
 	e := p.newExecution(skip)
 	e.setWindow(skip, length)
 	e.isSlice = true
-	e.atLeastOne = p.pacer == nil && length > 0
+	e.atLeastOne = length > 0
 	return e
 }
 

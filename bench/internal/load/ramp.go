@@ -47,7 +47,8 @@ func newRamp(ctx context.Context, cfg *Config, bulk Bulk, target Target) (*ramp,
 	return r, nil
 }
 
-// beginRound admits keys until they have at least budget bytes, or each client has one.
+// beginRound admits keys until they have at least budget bytes, or each client has one. The last
+// round may reach beyond the last key, and then never ends.
 func (r *ramp) beginRound(budget float64) {
 	r.bytes = 0
 	r.began = time.Now()
@@ -57,7 +58,7 @@ func (r *ramp) beginRound(budget float64) {
 		r.end = r.cfg.Keys // pending turns negative, so there is no further round
 		return
 	}
-	for float64(r.bytes) < budget && r.pending < r.cfg.Clients && r.end < r.cfg.Keys {
+	for float64(r.bytes) < budget && r.pending < r.cfg.Clients {
 		r.bytes += r.keySize + r.cfg.ValueSizeOf(r.end)
 		r.pending++
 		r.end++

@@ -179,10 +179,7 @@ func (s *shard) record(op *Op, result *Result, t *timing) {
 
 // valueBytes returns the size of the values that an acknowledged operation wrote or got.
 func valueBytes(op *Op, result *Result) uint64 {
-	if result.Found && (op.Kind == Get || op.followsGet) {
-		return uint64(len(op.Value) + len(result.Value))
-	}
-	return uint64(len(op.Value))
+	return uint64(len(op.Value) + len(result.Value))
 }
 
 // bytesOf returns an operation's part of Measurement.ValueBytes.

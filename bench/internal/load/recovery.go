@@ -102,8 +102,8 @@ func (c *client) probe(ctx context.Context) {
 		c.perform(ctx, &o)
 		e.logRequest(c.number, op, &o.result, o.start, o.end)
 		c.noteCompletion(&o)
-		if o.result.Err != nil && timer.Sleep(ctx, probeInterval) != nil {
-			return
+		if o.result.Err != nil {
+			_ = timer.Sleep(ctx, probeInterval) // the loop checks ctx
 		}
 	}
 }

@@ -76,7 +76,8 @@ type Result struct {
 	LogIndex uint64
 	// Found reports whether a get found its key.
 	Found bool
-	// Value is the value that a get found. It is owned by the sender and valid until its next call.
+	// Value is the value that a get found, and is empty otherwise. It is owned by the sender and valid
+	// until its next call.
 	Value []byte
 	// Scanned is the number of keys that a scan has read.
 	Scanned int
