@@ -1,5 +1,17 @@
 // Package testutil holds helpers that the tests of several packages share: waiting with a timeout,
 // free ports, proxies and an in-memory network.
+//
+// # When a test runs
+//
+// A test says for itself when it runs, and how large it is:
+//
+//   - With -short, as in make test, [SkipIfShort], [FewIfShort] and [OnlyIfShort] leave out what is slow.
+//   - With -race, as in make race, [SkipIfRace] and [SkipPackageIfRace] leave out what the race
+//     detector would only slow down.
+//   - With RAFTLAB_SOAK=1, as in make soak, [SoakSize] returns the larger size, [SkipUnlessSoak] lets
+//     a test run, and [ForSeeds] tries many new seeds instead of its fixed ones.
+//   - With RAFTLAB_SEED=N, [ForSeeds] tries only that seed. In a soak, it begins with that seed
+//     instead of a random one.
 package testutil
 
 import (
