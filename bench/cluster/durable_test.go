@@ -2,7 +2,6 @@ package cluster_test
 
 import (
 	"os"
-	"strconv"
 	"sync"
 	"testing"
 	"time"
@@ -22,22 +21,6 @@ func durableConfig(sync string, snapshotThreshold setting.Size) node.Config {
 	return node.Config{Storage: node.StorageWAL, Sync: sync, SnapshotThresholdSize: snapshotThreshold}
 }
 
-// defaultKillRounds is how often TestNothingDurableIsLost kills all nodes, spread over the batching
-// strategies and the Raft loops. `make soak` raises it with RAFTLAB_KILLS.
-const defaultKillRounds = 12
-
-func killRounds(t *testing.T) int {
-	t.Helper()
-	text := os.Getenv("RAFTLAB_KILLS")
-	if text == "" {
-		return defaultKillRounds
-	}
-	n, err := strconv.Atoi(text)
-	require.NoError(t, err, "RAFTLAB_KILLS %q is not a positive integer", text)
-	require.GreaterOrEqual(t, n, 1, "RAFTLAB_KILLS %q is not a positive integer", text)
-	return n
-}
-
 // All three processes are killed repeatedly under load. After each restart, every key must have its
 // last acknowledged value or a later one.
 func TestNothingDurableIsLost(t *testing.T) {
@@ -45,11 +28,11 @@ func TestNothingDurableIsLost(t *testing.T) {
 	strategies := node.Config{}.Choices()["batching"]
 	loops := node.Config{}.Choices()["raft-loop"]
 	cases := len(strategies) * len(loops)
-	rounds := (killRounds(t) + cases - 1) / cases
 	for _, strategy := range strategies {
 		for _, loop := range loops {
 			t.Run("batching="+strategy.Name+",raft-loop="+loop.Name, func(t *testing.T) {
-				killAllRepeatedly(t, strategy.Name, loop.Name, rounds)
+				kills := testutil.SoakSize(t, 12, 36) // spread over all cases
+				killAllRepeatedly(t, strategy.Name, loop.Name, (kills+cases-1)/cases)
 			})
 		}
 	}

@@ -49,12 +49,9 @@ func TestHandshakeFlood(t *testing.T) {
 }
 
 func testHandshakeFlood(t *testing.T, tls string) {
-	period := durationFromEnv(t, "RAFTLAB_FLOOD", time.Second)
-	numAttackers := 2000
-	strict := os.Getenv("RAFTLAB_FLOOD") != ""
-	if strict {
-		numAttackers = 10_000
-	}
+	period := testutil.SoakSize(t, time.Second, 20*time.Second)
+	numAttackers := testutil.SoakSize(t, 2000, 10_000)
+	strict := testutil.IsSoak(t) // only a soak has the machine to itself, and can check the latency
 	cfg := clustertest.WithStableLeader(cluster.Config{Topology: cluster.MultiProcess, ServerBin: serverBin, TLS: tls})
 	cfg.Node.HTTPAddr = "127.0.0.1:0"
 	c := clustertest.Start(t, cfg)

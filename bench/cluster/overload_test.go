@@ -3,7 +3,6 @@ package cluster_test
 import (
 	"context"
 	"fmt"
-	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -22,24 +21,9 @@ import (
 	"raftlab/internal/timer"
 	"raftlab/kv/client"
 	"raftlab/kv/node"
-	"raftlab/kv/setting"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 	labv1 "raftlab/proto/raftlab/lab/v1"
 )
-
-// durationFromEnv returns the duration in an environment variable, which `make soak` sets, or short
-// if the variable is empty.
-func durationFromEnv(t *testing.T, variable string, short time.Duration) time.Duration {
-	t.Helper()
-	text := os.Getenv(variable)
-	if text == "" {
-		return short
-	}
-	d, err := time.ParseDuration(text)
-	require.NoError(t, err, "%s %q is not a duration such as 60s", variable, text)
-	require.True(t, d > 0, "%s %q is not a duration such as 60s", variable, text)
-	return d
-}
 
 // liveHeap returns the size in bytes of a node's live heap after a garbage collection.
 func liveHeap(ctx context.Context, t *testing.T, c *cluster.Cluster, n *cluster.Node) uint64 {
@@ -65,7 +49,7 @@ func TestPausedFollowerKeepsMemoryBounded(t *testing.T) {
 	n.AppendSize = 1 << 20
 	n.InflightMessages = 4
 	c := clustertest.Start(t, cfg)
-	pause := durationFromEnv(t, "RAFTLAB_PAUSE", 3*time.Second)
+	pause := testutil.SoakSize(t, 3*time.Second, time.Minute)
 	ctx := testutil.ContextWithTimeout(t, pause+2*time.Minute)
 	leader, err := c.Leader(ctx)
 	require.NoError(t, err)
@@ -128,23 +112,15 @@ func TestPausedFollowerKeepsMemoryBounded(t *testing.T) {
 // are not delayed.
 func TestLargeValuesCauseNoElection(t *testing.T) {
 	testutil.SkipIfShort(t)
-	bytes := int64(64 << 20)
-	// Outside `make soak`, a machine that stalls for a while must not fail the test.
-	tick := 500 * time.Millisecond
-	text := os.Getenv("RAFTLAB_BULK")
-	soak := text != ""
-	if soak {
-		tick = node.DefaultConfig().Tick
-		n, err := setting.ParseSize(text)
-		require.NoError(t, err, "RAFTLAB_BULK")
-		bytes = int64(n)
-	}
 	const value = 8 << 20
 	for _, lanes := range []string{"split", "shared"} {
 		t.Run("lanes="+lanes, func(t *testing.T) {
+			bytes := testutil.SoakSize(t, 64<<20, 1<<30)
 			cfg := node.DefaultConfig()
 			cfg.Lanes = lanes
-			cfg.Tick = tick
+			if !testutil.IsSoak(t) { // a machine that stalls for a while must not fail the test
+				cfg.Tick = 500 * time.Millisecond
+			}
 			c := clustertest.Start(t, cluster.Config{Topology: cluster.MultiProcess, ServerBin: serverBin, Node: cfg})
 			ctx := testutil.ContextWithTimeout(t, 5*time.Minute)
 			leader, err := c.Leader(ctx)

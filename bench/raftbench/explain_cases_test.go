@@ -98,15 +98,16 @@ func TestExplainNamesTheKnownRemedy(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			if !tt.runsByDefault {
-				skipUnlessExplainSoak(t)
+				testutil.SkipUnlessSoak(t)
 			}
+			checksLaw := testutil.IsSoak(t) || tt.checksLawByDefault
 			flags := strings.Fields("--cores 0 --seed 1 " + tt.flags)
 			if tt.events != "" {
 				flags = append(flags, "--events", tt.events)
 			}
 			dir, stdout, result := explainLoad(t, flags...)
 			assert.Regexp(t, tt.want, strings.Join(strings.Fields(stdout), " "))
-			if isExplainSoak() || tt.checksLawByDefault {
+			if checksLaw {
 				checkAdviceIsSafe(t, readRun(t, dir), result)
 			}
 		})

@@ -2,7 +2,6 @@ package raftbench
 
 import (
 	"fmt"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -78,15 +77,6 @@ var bottlenecks = []bottleneck{
 // limitsWithoutBottleneck gives the reason for each limit that cannot slow a simulated load down.
 var limitsWithoutBottleneck = map[string]string{"memory-limit": "it requires real time"}
 
-func isExplainSoak() bool { return os.Getenv("RAFTLAB_EXPLAIN") != "" }
-
-func skipUnlessExplainSoak(t *testing.T) {
-	t.Helper()
-	if !isExplainSoak() {
-		t.Skip("the tests of --explain take minutes in all; set RAFTLAB_EXPLAIN=1 to run this one, as make soak does")
-	}
-}
-
 // explainLoad runs a load with --explain, and returns its run directory, its output and its result.
 func explainLoad(t *testing.T, flags ...string) (dir, stdout string, result *answer.Result) {
 	t.Helper()
@@ -124,7 +114,7 @@ func TestExplainFindsPlantedBottleneck(t *testing.T) {
 	for _, b := range bottlenecks {
 		t.Run(b.limit, func(t *testing.T) {
 			if !b.runsByDefault {
-				skipUnlessExplainSoak(t)
+				testutil.SkipUnlessSoak(t)
 			}
 			flags := append(strings.Fields(bottleneckFlags+" "+b.flags), "--"+b.limit, b.planted)
 			if b.events != "" {
@@ -176,7 +166,7 @@ func checkRecommendation(t *testing.T, dir, stdout string, remedy *answer.Varian
 // Each put of a lone client takes one round trip, whatever the settings. The default cores let the noise
 // of the machine into the trials, and the screening must not turn it into advice.
 func TestExplainRarelyRecommendsWhatCannotHelp(t *testing.T) {
-	skipUnlessExplainSoak(t)
+	testutil.SkipUnlessSoak(t)
 	const (
 		runs  = 20
 		flags = "-c 1 --link-delay 75ms --keys 8 --warmup 300ms -d 2s"

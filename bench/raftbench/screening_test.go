@@ -22,7 +22,7 @@ func TestUnfinishedScreeningNamesItsDirectory(t *testing.T) {
 }
 
 func TestExplainPrintsStallOnceWhileScreening(t *testing.T) {
-	skipUnlessExplainSoak(t)
+	testutil.SkipUnlessSoak(t)
 	args := strings.Fields("run --explain " + bottleneckFlags +
 		" -c 8 --value-size 1KiB --max-message-size 4KiB --chunking none --inflight-messages 1")
 	code, stdout, stderr := raftbench(t.Context(), append(args, "--out", newRunPath(t))...)

@@ -7,9 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -57,19 +55,15 @@ func TestWalk(t *testing.T) {
 }
 
 func TestWalkAllPairs(t *testing.T) {
-	text := os.Getenv("RAFTLAB_WALK_SEED")
-	if text == "" {
-		t.Skip("it takes a minute; make soak runs it by setting RAFTLAB_WALK_SEED")
-	}
-	seed, err := strconv.ParseUint(text, 10, 64)
-	require.NoError(t, err)
-	testutil.ConfigureForSimulation()
-	for i, settings := range pairwiseSettings(rand.New(rand.NewPCG(seed, 0))) {
-		t.Run(fmt.Sprint(i), func(t *testing.T) {
-			t.Logf("RAFTLAB_WALK_SEED=%d, nodes:\n%s", seed, strings.Join(settings[:], "\n"))
-			t.Logf("may stall: %t, stalled: %t", settings.mayStall(), runWalk(t, settings))
-		})
-	}
+	testutil.ForSeeds(t, nil, 1, func(t *testing.T, seed uint64) { // a seed takes a minute
+		testutil.ConfigureForSimulation()
+		for i, settings := range pairwiseSettings(rand.New(rand.NewPCG(seed, 0))) {
+			t.Run(fmt.Sprint(i), func(t *testing.T) {
+				t.Logf("nodes:\n%s", strings.Join(settings[:], "\n"))
+				t.Logf("may stall: %t, stalled: %t", settings.mayStall(), runWalk(t, settings))
+			})
+		}
+	})
 }
 
 // walkSettings has the settings of nodes 1 to 4, in the format of parseConfig. Node 1 leads first and

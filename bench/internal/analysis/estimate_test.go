@@ -15,6 +15,7 @@ import (
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 	"raftlab/bench/internal/testsupport/runtest"
+	"raftlab/internal/testutil"
 )
 
 const queueCapacity = 500 // in ops/s
@@ -34,10 +35,10 @@ func simulateQueue(random *rand.Rand, rate float64, warmup, window time.Duration
 }
 
 // For an M/M/1 queue, the pooled p99 is within 15% of the true one, or else the trials are reported
-// as too short. Set RAFTLAB_QUEUES=200 to log how often each happens.
+// as too short. A soak with -v logs how often each happens.
 func TestPooledPercentile(t *testing.T) {
 	const seconds = 25
-	runs := runtest.Simulations("RAFTLAB_QUEUES", 5)
+	runs := testutil.SoakSize(t, 5, 200)
 	for _, utilization := range []float64{0.6, 0.8, 0.9, 0.96} {
 		truth := math.Log(100) / (queueCapacity * (1 - utilization)) * 1e9
 		var covered, accurate, tooShort, wrong int

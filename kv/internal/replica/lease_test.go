@@ -312,36 +312,35 @@ func leaseRead(r *Replica, key string) (value string, fastPath bool, err error) 
 // broken links and lost heartbeats, and lease reads begin and end. The leader is frequently
 // partitioned or told to transfer leadership, or its connections are reset and refused while it
 // lives. Every node that believes it leads serves reads, and each read must observe everything that
-// was acknowledged or read before it started. See TestRandomCluster for how to use the seed.
+// was acknowledged or read before it started.
 func TestRandomLeases(t *testing.T) {
 	testutil.SkipIfShort(t)
-	seeds := randomSeeds()
-	var leaders, leaseReads, votesRejected, suspicions, pipelined int
-	for _, seed := range seeds {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			env := &leaseCluster{testCluster: votingCluster(t, 3+2*int(seed/2%2), 5, seed)}
-			env.chooseLoops(seed)
-			for range 20000 {
-				env.step()
-				env.checkLeases()
-			}
-			env.healAndVerify()
-			leaders += len(env.leaders)
-			pipelined += env.lostWhilePipelining
-			leaseReads += int(env.leaseReads())
-			for _, n := range env.nodes {
-				votesRejected += int(n.core.counters.VotesRejected)
-				suspicions += int(n.core.counters.LeadersSuspected)
-			}
-		})
-	}
+	fixed := testutil.SeedsFrom(1, 36)
+	var runs, leaders, leaseReads, votesRejected, suspicions, pipelined int
+	testutil.ForSeeds(t, fixed, 360, func(t *testing.T, seed uint64) {
+		env := &leaseCluster{testCluster: votingCluster(t, 3+2*int(seed/2%2), 5, seed)}
+		env.chooseLoops(seed)
+		for range 20000 {
+			env.step()
+			env.checkLeases()
+		}
+		env.healAndVerify()
+		runs++
+		leaders += len(env.leaders)
+		pipelined += env.lostWhilePipelining
+		leaseReads += int(env.leaseReads())
+		for _, n := range env.nodes {
+			votesRejected += int(n.core.counters.VotesRejected)
+			suspicions += int(n.core.counters.LeadersSuspected)
+		}
+	})
 	t.Logf("%d leaders, %d reads under a lease, %d votes rejected, %d suspicions",
 		leaders, leaseReads, votesRejected, suspicions)
-	if *randomSeed == 0 && !t.Failed() { // check that the schedules were eventful enough
-		assert.GreaterOrEqual(t, leaders, 5*len(seeds))
-		assert.GreaterOrEqual(t, leaseReads, 20*len(seeds))
-		assert.GreaterOrEqual(t, suspicions, 5*len(seeds))
-		assert.GreaterOrEqual(t, pipelined, 20*len(seeds))
+	if runs >= len(fixed) && !t.Failed() { // check that the schedules were eventful enough
+		assert.GreaterOrEqual(t, leaders, 5*runs)
+		assert.GreaterOrEqual(t, leaseReads, 20*runs)
+		assert.GreaterOrEqual(t, suspicions, 5*runs)
+		assert.GreaterOrEqual(t, pipelined, 20*runs)
 		assert.Positive(t, votesRejected)
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"errors"
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -24,66 +23,39 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-var (
-	randomSeed = flag.Uint64("random.seed", 0, "run the randomized tests with only this seed")
-	newSeeds   = flag.Bool("random.new", false, "run the randomized tests with new seeds, as make soak does")
-)
-
-// randomSeeds returns the seeds for a randomized test. By default they are always the same, so that
-// a failure points at the change under test.
-func randomSeeds() []uint64 {
-	if *randomSeed != 0 {
-		return []uint64{*randomSeed}
-	}
-	seeds := make([]uint64, 36)
-	for i := range seeds {
-		seeds[i] = uint64(i + 1)
-		if *newSeeds {
-			seeds[i] = rand.Uint64() | 1
-		}
-	}
-	return seeds
-}
-
 // TestRandomCluster runs a cluster of cores on a random schedule and checks invariants after every
 // step. Messages are reordered, duplicated and dropped, and ticks, appends and applies are delayed.
 // Meanwhile clients write and read, the membership changes, leadership moves, and nodes crash. At
 // the end the network is healed, and all nodes must converge on a state that contains every
 // acknowledged write. In half of the runs, the larger writes are cut into chunks. In a third, the
 // log is compacted regardless of followers.
-//
-// Each subtest is named after its seed.
 func TestRandomCluster(t *testing.T) {
 	testutil.SkipIfShort(t)
-	seeds := randomSeeds()
-	var ran, crashesAheadOfWAL int // -run may select fewer
-	for _, seed := range seeds {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			env := newTestCluster(t, 4, 5, seed)
-			for _, n := range env.nodes {
-				n.setBatching(env.randomBatching())
-				n.core.cfg.CompactsUnconditionally = seed%3 == 0
-				if seed%4 < 2 {
-					n.core.cfg.ChunkSize = 20 + env.rng.IntN(60)
-				}
+	crashesAheadOfWAL := 0
+	ranAllFixed := testutil.ForSeeds(t, testutil.SeedsFrom(1, 36), 360, func(t *testing.T, seed uint64) {
+		env := newTestCluster(t, 4, 5, seed)
+		for _, n := range env.nodes {
+			n.setBatching(env.randomBatching())
+			n.core.cfg.CompactsUnconditionally = seed%3 == 0
+			if seed%4 < 2 {
+				n.core.cfg.ChunkSize = 20 + env.rng.IntN(60)
 			}
-			env.addsAndRemovesNodes = true
-			env.form()
-			env.chooseLoops(seed)
-			for range 6000 {
-				env.step()
-				env.checkLeases()
-			}
-			env.healAndVerify()
-			t.Logf("%d of %d writes acknowledged, %d with unknown outcome; %d reads, %d of them under a lease",
-				len(env.acked), env.submitted, env.unknown, env.readsDone, env.leaseReads())
-			t.Logf("%d leaders, %d snapshots, %d membership changes", len(env.leaders), env.snapshotsInstalled, env.changesDone)
-			t.Logf("%d crashes of a leader that had applied more than its WAL held", env.crashesAheadOfWAL)
-			ran++
-			crashesAheadOfWAL += env.crashesAheadOfWAL
-		})
-	}
-	if ran == len(seeds) && *randomSeed == 0 && !*newSeeds && crashesAheadOfWAL == 0 {
+		}
+		env.addsAndRemovesNodes = true
+		env.form()
+		env.chooseLoops(seed)
+		for range 6000 {
+			env.step()
+			env.checkLeases()
+		}
+		env.healAndVerify()
+		t.Logf("%d of %d writes acknowledged, %d with unknown outcome; %d reads, %d of them under a lease",
+			len(env.acked), env.submitted, env.unknown, env.readsDone, env.leaseReads())
+		t.Logf("%d leaders, %d snapshots, %d membership changes", len(env.leaders), env.snapshotsInstalled, env.changesDone)
+		t.Logf("%d crashes of a leader that had applied more than its WAL held", env.crashesAheadOfWAL)
+		crashesAheadOfWAL += env.crashesAheadOfWAL
+	})
+	if ranAllFixed && crashesAheadOfWAL == 0 {
 		t.Error("no leader crashed while it had applied more than its WAL held")
 	}
 }

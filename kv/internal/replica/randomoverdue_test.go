@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"testing"
@@ -18,27 +17,24 @@ import (
 // leader thus goes on confirming rounds while its successor acknowledges writes.
 func TestRandomLateRounds(t *testing.T) {
 	testutil.SkipIfShort(t)
-	seeds := randomSeeds()
-	seeds = seeds[:min(len(seeds), 18)]
+	fixed := testutil.SeedsFrom(1, 18)
 	var total lateCounts
-	for _, seed := range seeds {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			env := &lateCluster{counts: &total}
-			env.testCluster = votingCluster(t, 3+2*int(seed/2%2), 5+5*int(seed%7%2), seed)
-			env.chooseLoops(seed)
-			for _, n := range env.nodes {
-				n.setInflightReadRounds([]int{1, 2, 16}[seed%3])
-			}
-			for range 20000 {
-				env.step()
-				env.checkLeases()
-			}
-			env.healAndVerify()
-		})
-	}
+	ranAllFixed := testutil.ForSeeds(t, fixed, 180, func(t *testing.T, seed uint64) {
+		env := &lateCluster{counts: &total}
+		env.testCluster = votingCluster(t, 3+2*int(seed/2%2), 5+5*int(seed%7%2), seed)
+		env.chooseLoops(seed)
+		for _, n := range env.nodes {
+			n.setInflightReadRounds([]int{1, 2, 16}[seed%3])
+		}
+		for range 20000 {
+			env.step()
+			env.checkLeases()
+		}
+		env.healAndVerify()
+	})
 	t.Logf("%+v", total)
-	if *randomSeed == 0 && !*newSeeds && !t.Failed() { // new seeds may miss the rarest cases by chance
-		assert.GreaterOrEqual(t, total.onLeader, len(seeds))
+	if ranAllFixed { // new seeds may miss the rarest cases by chance
+		assert.GreaterOrEqual(t, total.onLeader, len(fixed))
 		assert.Positive(t, total.onFollower)
 		assert.Positive(t, total.withLease)
 		assert.Positive(t, total.afterSuccessor)

@@ -2,8 +2,8 @@
 // A simulation consists of complete nodes with their disks, the network between them, users who
 // read and write, and an administrator who changes the membership. A seed determines all faults.
 //
-//	RAFTLAB_SEED=7 go test -count=1 -v ./kv/internal/simulation      # run one seed and log all events
-//	RAFTLAB_SIMULATE=10m go test -timeout 0 ./kv/internal/simulation # run new seeds for ten minutes
+//	RAFTLAB_SEED=7 go test -count=1 -v ./kv/internal/simulation # run one seed and log all events
+//	RAFTLAB_SOAK=1 go test -timeout 0 ./kv/internal/simulation  # run new seeds for about ten minutes
 //
 // The seed does not control goroutine scheduling, so a rare failure may take several attempts to
 // reproduce.
@@ -12,10 +12,8 @@ package simulation
 import (
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"runtime"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -25,7 +23,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 
 	"raftlab/internal/simnet"
 	"raftlab/internal/testutil"
@@ -33,34 +30,21 @@ import (
 
 func TestSimulation(t *testing.T) {
 	testutil.ConfigureForSimulation()
-	if given := os.Getenv("RAFTLAB_SEED"); given != "" {
-		seed, err := strconv.ParseUint(given, 10, 64)
-		require.NoError(t, err)
-		simulate(t, seed)
-		return
-	}
-	seeds := uint64(7)
+	const enoughRuns = 7 // to reach the rare cases below
+	fixed := testutil.SeedsFrom(0, enoughRuns)
 	if testing.Short() {
-		seeds = 1
+		fixed = fixed[:1]
 	}
-	var ran uint64 // -run may select fewer
-	var lateReads, crashesAheadOfWAL int
-	for seed := range seeds {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			ran++
-			s := simulate(t, seed)
-			lateReads += s.lateReads
-			crashesAheadOfWAL += s.crashesAheadOfWAL
-		})
-	}
-	if ran == seeds && !testing.Short() {
+	var runs, lateReads, crashesAheadOfWAL int
+	testutil.ForSeeds(t, fixed, 600, func(t *testing.T, seed uint64) {
+		s := simulate(t, seed)
+		runs++
+		lateReads += s.lateReads
+		crashesAheadOfWAL += s.crashesAheadOfWAL
+	})
+	if runs >= enoughRuns {
 		assert.Positive(t, lateReads, "reads with late rounds across a change of leader")
 		assert.Positive(t, crashesAheadOfWAL, "power failures of a leader that had applied more than its WAL held")
-	}
-	duration, _ := time.ParseDuration(os.Getenv("RAFTLAB_SIMULATE"))
-	for start := time.Now(); time.Since(start) < duration; {
-		seed := uint64(rand.Uint32())
-		t.Run(fmt.Sprint(seed), func(t *testing.T) { simulate(t, seed) })
 	}
 }
 
@@ -77,11 +61,11 @@ func simulate(t *testing.T, seed uint64) *simulation {
 		s.run()
 	})
 	s.failures = append(s.failures, checkHistory(s.history)...)
-	if len(s.failures) > 0 || os.Getenv("RAFTLAB_SEED") != "" {
+	if len(s.failures) > 0 || testing.Verbose() {
 		t.Log(strings.Join(s.events, "\n"))
 	}
 	for _, f := range s.failures {
-		t.Errorf("%s\nto reproduce: RAFTLAB_SEED=%d go test -count=1 -v ./kv/internal/simulation", f, seed)
+		t.Error(f)
 	}
 	t.Logf("%d late reads across a change of leader, %d crashes ahead of the WAL", s.lateReads, s.crashesAheadOfWAL)
 	return s

@@ -33,8 +33,8 @@ import (
 	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/study/compare"
 	"raftlab/bench/internal/testsupport/labtest"
-	"raftlab/bench/internal/testsupport/runtest"
 	"raftlab/internal/humanize"
+	"raftlab/internal/testutil"
 	"raftlab/internal/xslices"
 )
 
@@ -56,13 +56,14 @@ func TestOutputsHaveOneAnswer(t *testing.T) {
 		{name: "chunk sizes", source: "chunk-size-short", part: ChunkSizeID},
 		{name: "mixed sizes", source: "mixed-sizes-short", part: MixedSizesID},
 	}
-	seeds := runtest.Simulations("RAFTLAB_RUNS", 24)
+	seeds := testutil.SeedsFrom(0, 24)
 	if testing.Short() {
-		seeds = 3
+		seeds = seeds[:3]
 	}
 	for _, e := range experiments {
-		for seed := range uint64(seeds) {
-			t.Run(fmt.Sprint(e.name, "/", seed), func(t *testing.T) {
+		t.Run(e.name, func(t *testing.T) {
+			t.Parallel()
+			testutil.ForSeeds(t, seeds, 200, func(t *testing.T, seed uint64) {
 				t.Parallel()
 				o := readOutputs(t, recordRandomRun(t, e.source, seed))
 				o.checkAnswer(t)
@@ -74,7 +75,7 @@ func TestOutputsHaveOneAnswer(t *testing.T) {
 					o.checkOverview(t, e.part)
 				}
 			})
-		}
+		})
 	}
 }
 

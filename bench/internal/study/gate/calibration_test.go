@@ -96,7 +96,7 @@ func TestFalsePositiveRate(t *testing.T) {
 // most 1% of the time, and builds with one start in ten at half speed at most 5% of the time.
 func TestGateErrorRates(t *testing.T) {
 	testutil.SkipIfShort(t)
-	runs := runtest.Simulations("RAFTLAB_GATES", 400)
+	runs := 400
 	for _, tt := range []struct {
 		speed       float64 // of the new build
 		slowStarts  float64 // the fraction of its starts at half speed

@@ -299,10 +299,10 @@ func simulateGate(seed uint64, speeds []float64, noise float64) (status answer.G
 	return status, repetitions
 }
 
-// Gains under six loads don't hide a loss under the seventh, and identical builds don't fail. Set
-// RAFTLAB_GATES=200 to log precise error rates.
+// Gains under six loads don't hide a loss under the seventh, and identical builds don't fail. A soak
+// with -v logs precise error rates.
 func TestGateWithSevenLoads(t *testing.T) {
-	runs := runtest.Simulations("RAFTLAB_GATES", 4)
+	runs := testutil.SoakSize(t, 4, 200)
 	for _, tt := range testutil.FewIfShort(t, []struct {
 		first, others float64 // the new build's speed under the first load and under the others
 		noise         float64

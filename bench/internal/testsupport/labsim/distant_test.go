@@ -1,7 +1,6 @@
 package labsim
 
 import (
-	"fmt"
 	"slices"
 	"testing"
 
@@ -24,12 +23,12 @@ func TestEventsWithDistantClients(t *testing.T) {
 		eventscript.ActionJoin:               "join at 200ms",
 		eventscript.ActionReconnect:          "reconnect at 200ms",
 	}
-	for _, seed := range seedsOr(t, []uint64{3}) {
+	testutil.ForSeeds(t, []uint64{3}, 5, func(t *testing.T, seed uint64) {
 		for i, action := range eventscript.Actions() {
 			if action == eventscript.ActionPause { // a simulation has no processes
 				continue
 			}
-			t.Run(fmt.Sprint(seed, "/", action), func(t *testing.T) {
+			t.Run(string(action), func(t *testing.T) {
 				require.Contains(t, scripts, action)
 				if action != eventscript.ActionKill {
 					testutil.SkipIfShort(t)
@@ -37,11 +36,11 @@ func TestEventsWithDistantClients(t *testing.T) {
 				s := newDistantScenario(seed<<8 + uint64(i))
 				s.events = []event{{action: string(action)}}
 				s.set("events", scripts[action])
-				t.Logf("%v\nTo replay it, set RAFTLAB_LAWS_SEED=%d", s, seed)
+				t.Log(s)
 				(&lawChecker{t: t, scenario: s, tested: map[string]int{}}).run()
 			})
 		}
-	}
+	})
 }
 
 // newDistantScenario returns a scenario without events, whose cluster allows for all of them, and whose clients

@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -24,6 +23,7 @@ import (
 	"raftlab/bench/internal/results/rundir"
 	"raftlab/bench/internal/results/warning"
 	"raftlab/bench/raftbench"
+	"raftlab/internal/testutil"
 	"raftlab/internal/xslices"
 )
 
@@ -49,25 +49,6 @@ var (
 	fixedSeeds    = slices.Concat(cheapestSeeds, []uint64{278, 1088, 2559})
 )
 
-// seedsOr returns the fixed seeds of a test. RAFTLAB_LAWS_SEED replaces them with that one, and RAFTLAB_LAWS
-// with so many from there on.
-func seedsOr(t *testing.T, fixed []uint64) []uint64 {
-	t.Helper()
-	first := os.Getenv("RAFTLAB_LAWS_SEED")
-	if first == "" {
-		return fixed
-	}
-	seed, err := strconv.ParseUint(first, 10, 64)
-	require.NoError(t, err)
-	count, err := strconv.ParseUint(cmp.Or(os.Getenv("RAFTLAB_LAWS"), "1"), 10, 64)
-	require.NoError(t, err)
-	var seeds []uint64
-	for i := range count {
-		seeds = append(seeds, seed+i)
-	}
-	return seeds
-}
-
 // TestLaws runs raftkv in random scenarios, and checks the reports against what no hardware can do.
 func TestLaws(t *testing.T) {
 	fixed := fixedSeeds
@@ -75,24 +56,14 @@ func TestLaws(t *testing.T) {
 		t.Log("skipped the slower seeds with -short")
 		fixed = cheapestSeeds
 	}
-	seeds := seedsOr(t, fixed)
 	tested := map[string]int{}
-	ran := 0
-	for _, seed := range seeds {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			ran++
-			c := &lawChecker{t: t, scenario: newScenario(seed), tested: tested}
-			defer func() {
-				if t.Failed() {
-					t.Logf("%v\nTo replay it: RAFTLAB_LAWS_SEED=%d go test ./bench/internal/testsupport/labsim -run TestLaws",
-						c.scenario, seed)
-				}
-			}()
-			c.run()
-		})
-	}
+	ranAllFixed := testutil.ForSeeds(t, fixed, 300, func(t *testing.T, seed uint64) {
+		c := &lawChecker{t: t, scenario: newScenario(seed), tested: tested}
+		t.Log(c.scenario)
+		c.run()
+	})
 	t.Logf("figures that put each law to the test: %v", tested)
-	if slices.Equal(seeds, fixed) && ran == len(seeds) { // other seeds may miss a law by chance
+	if ranAllFixed { // other seeds may miss a law by chance
 		for _, law := range []string{lawLink, lawNIC, lawDisk, lawRoundTrip, lawLittle, lawStages, lawRemainder, lawFaults} {
 			assert.Positive(t, tested[law], "no scenario has put the %s to the test", law)
 		}

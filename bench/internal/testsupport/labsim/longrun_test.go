@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -145,9 +144,7 @@ func TestWindowCountsFsyncsThatVary(t *testing.T) {
 }
 
 func TestLongRunOfSetbacks(t *testing.T) {
-	if os.Getenv("RAFTLAB_LAWS") == "" {
-		t.Skip("takes minutes; make soak runs it")
-	}
+	testutil.SkipUnlessSoak(t)
 	for _, flags := range []string{lossyLoad, snapshotLoad, rareLossLoad} {
 		assert.Empty(t, checkLongRun(t, flags, "", results.MetricThroughput))
 		assert.Empty(t, checkLongRun(t, flags, asComparison, results.MetricThroughput))
@@ -156,16 +153,16 @@ func TestLongRunOfSetbacks(t *testing.T) {
 
 func TestLongRunOfRandomLoads(t *testing.T) {
 	kinds := testutil.OnlyIfShort(t, map[string]string{"plain": "", "comparison": asComparison}, "comparison")
-	for _, seed := range seedsOr(t, testutil.FewIfShort(t, []uint64{54, 3, 7})) {
+	testutil.ForSeeds(t, testutil.FewIfShort(t, []uint64{54, 3, 7}), 30, func(t *testing.T, seed uint64) {
 		for name, kind := range kinds {
-			t.Run(fmt.Sprint(seed, "/", name), func(t *testing.T) {
+			t.Run(name, func(t *testing.T) {
 				flags := strings.Join(newSteadyScenario(seed).flags, " ")
 				if excuse := checkLongRun(t, flags, kind, results.MetricThroughput); excuse != "" {
 					t.Skipf("%s: the report claims no lasting throughput: %s", flags, excuse)
 				}
 			})
 		}
-	}
+	})
 }
 
 // fastLoad has enough operations for a p99.9 well before its planned length.

@@ -106,7 +106,7 @@ func TestLawOfOverload(t *testing.T) {
 		t.Log("skipped the slower seeds with -short")
 		fixed = fixed[:2]
 	}
-	for _, seed := range seedsOr(t, fixed) {
+	testutil.ForSeeds(t, fixed, 20, func(t *testing.T, seed uint64) {
 		kind := kindsOfRun[seed%uint64(len(kindsOfRun))]
 		b := drawBottleneck(rand.New(rand.NewPCG(seed, 0)))
 		for name, rate := range testutil.OnlyIfShort(t, map[string]float64{
@@ -114,7 +114,7 @@ func TestLawOfOverload(t *testing.T) {
 			"just above": math.Ceil(1.051 * b.maxCapacity),
 			"above":      math.Ceil(1.2 * b.capacity),
 		}, "below", "above") {
-			t.Run(fmt.Sprint(seed, "/", name), func(t *testing.T) {
+			t.Run(name, func(t *testing.T) {
 				o, run := runSimulation(t, fmt.Sprintf("--seed %d %s %s", seed, b.flags, fmt.Sprintf(kind.flags, rate, rate+0.5)))
 				isAbove := name != "below"
 				mustTell := name != "just above" && b.mustTell(rate, run.Trials[0].WindowS)
@@ -143,7 +143,7 @@ func TestLawOfOverload(t *testing.T) {
 				}
 			})
 		}
-	}
+	})
 }
 
 // A window of 5 s has 15 large values at the capacity of this link, which is 296 ops/s.

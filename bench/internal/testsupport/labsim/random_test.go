@@ -1,36 +1,28 @@
 package labsim
 
 import (
-	"cmp"
 	"fmt"
 	"math"
 	"math/rand/v2"
-	"os"
-	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/analysis/answer"
+	"raftlab/internal/testutil"
 )
 
-// TestRandomLab runs random commands against random stores. RAFTLAB_LAB
-// raises the number of commands for nightly and release testing. Up to 5% of the confidence intervals
-// may miss the true value, and up to 5% of the gates may be wrong. Everything else must always be right.
+// TestRandomLab runs random commands against random stores. Up to 5% of the confidence intervals may
+// miss the true value, and up to 5% of the gates may be wrong. Everything else must always be right.
 func TestRandomLab(t *testing.T) {
-	commands, err := strconv.Atoi(cmp.Or(os.Getenv("RAFTLAB_LAB"), "24"))
-	require.NoError(t, err)
-	if testing.Short() {
-		t.Skip("simulates hours of load")
-	}
-	first, _ := strconv.ParseUint(os.Getenv("RAFTLAB_LAB_SEED"), 10, 64)
+	testutil.SkipIfShort(t)
 	intervals := 0
 	missed := 0
 	gates := 0
 	wrong := 0
-	for seed := first; seed < first+uint64(commands); seed++ {
+	var mistakes []string
+	testutil.ForSeeds(t, testutil.SeedsFrom(0, 24), 100, func(t *testing.T, seed uint64) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		pick := func(values ...string) string { return values[r.IntN(len(values))] }
 		s := groundTruth{Throughput: 50 * math.Exp(r.Float64()), Spread: 0.05 * r.Float64(), Effects: map[string]float64{}}
@@ -51,7 +43,7 @@ func TestRandomLab(t *testing.T) {
 		o := runCommand(t, s, seed, args)
 		name := fmt.Sprintf("seed %d: %s\n%+v\nexit %d\n%s%s", seed, args, s, o.code, o.stderr, o.stdout)
 		if !assert.Len(t, o.results, 1, name) {
-			continue
+			return
 		}
 		speed := map[string]float64{}
 		a := o.results[0]
@@ -68,17 +60,17 @@ func TestRandomLab(t *testing.T) {
 		case len(a.Violations) > 0:
 			assert.NotEmpty(t, s.LosesWrites, name)
 			assert.Equal(t, 1, o.code, name)
-			continue
+			return
 		case gate:
 			gates++
 			worse := s.Effects["build=new"] < -math.Log(1.1)
 			if a.Gate == answer.GatePassed && worse || a.Gate == answer.GateRegression && s.Effects["build=new"] >= 0 {
 				wrong++
-				t.Log(name)
+				mistakes = append(mistakes, name)
 			}
 			exitCodes := map[answer.GateStatus]int{answer.GateRegression: 3, answer.GateInconclusive: 4}
 			assert.Equal(t, exitCodes[a.Gate], o.code, name)
-			continue
+			return
 		}
 		assert.Zero(t, o.code, name)
 		for _, result := range a.Results {
@@ -89,10 +81,11 @@ func TestRandomLab(t *testing.T) {
 			}
 			if intervals++; !held {
 				missed++
-				t.Log(name)
+				mistakes = append(mistakes, name)
 			}
 		}
-	}
+	})
+	t.Log(strings.Join(mistakes, "\n"))
 	t.Logf("%d of %d results have a confidence interval that misses the true value; %d of %d gates are wrong",
 		missed, intervals, wrong, gates)
 	for _, n := range [][2]int{{missed, intervals}, {wrong, gates}} {

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/results"
+	"raftlab/internal/testutil"
 )
 
 // drawLongLink returns the flags of an even load below 0.6 times the lowest limit of a cluster
@@ -58,19 +59,17 @@ func TestLawOfSteadyState(t *testing.T) {
 		t.Log("skipped the slower seeds with -short")
 		fixed = fixed[:1]
 	}
-	for _, seed := range seedsOr(t, fixed) {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			flags, roundTrip := drawLongLink(rand.New(rand.NewPCG(seed, 0)))
-			flags = fmt.Sprintf("--seed %d %s", seed, flags)
-			_, run := runSimulation(t, flags, kinds[seed%uint64(len(kinds))]...)
-			warmup := time.Duration((run.Trials[0].LoadS - run.Trials[0].WindowS) * float64(time.Second))
-			_, long := runSimulation(t, flags, "--duration", "2s", "--warmup", fmt.Sprint(warmup+40*roundTrip))
+	testutil.ForSeeds(t, fixed, 20, func(t *testing.T, seed uint64) {
+		flags, roundTrip := drawLongLink(rand.New(rand.NewPCG(seed, 0)))
+		flags = fmt.Sprintf("--seed %d %s", seed, flags)
+		_, run := runSimulation(t, flags, kinds[seed%uint64(len(kinds))]...)
+		warmup := time.Duration((run.Trials[0].LoadS - run.Trials[0].WindowS) * float64(time.Second))
+		_, long := runSimulation(t, flags, "--duration", "2s", "--warmup", fmt.Sprint(warmup+40*roundTrip))
 
-			want := long.Trials[0].Response[results.AllOperations].P99Ns
-			for _, trial := range run.Trials {
-				require.Equal(t, results.OutcomeOK, trial.Outcome, trial.Problem)
-				assert.InEpsilon(t, want, trial.Response[results.AllOperations].P99Ns, 0.2)
-			}
-		})
-	}
+		want := long.Trials[0].Response[results.AllOperations].P99Ns
+		for _, trial := range run.Trials {
+			require.Equal(t, results.OutcomeOK, trial.Outcome, trial.Problem)
+			assert.InEpsilon(t, want, trial.Response[results.AllOperations].P99Ns, 0.2)
+		}
+	})
 }

@@ -5,9 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
-	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -179,13 +177,6 @@ func SetErrors(t *results.Trial, succeeded, failed int) {
 	l := results.NewLatency(h, t.Errors)
 	t.Response = Overall(l)
 	t.Service = Overall(l)
-}
-
-// Simulations returns how many simulations a test runs per case: the default, or the value of an
-// environment variable if that is larger.
-func Simulations(variable string, byDefault int) int {
-	requested, _ := strconv.Atoi(os.Getenv(variable)) // 0 if it is not set
-	return max(byDefault, requested)
 }
 
 // OneLoad returns a run of a single variant.
