@@ -13,6 +13,7 @@ import (
 // quick test of each rule with a fake cluster.
 func TestExplainNamesTheKnownRemedy(t *testing.T) {
 	testutil.SkipIfShort(t)
+	testutil.SkipIfRace(t, onlyChecksConclusions)
 	for name, tt := range map[string]struct {
 		flags, events      string
 		want               string

@@ -111,6 +111,7 @@ func TestExplainHasBottleneckForEachLimit(t *testing.T) {
 
 func TestExplainFindsPlantedBottleneck(t *testing.T) {
 	testutil.SkipIfShort(t)
+	testutil.SkipIfRace(t, onlyChecksConclusions)
 	for _, b := range bottlenecks {
 		t.Run(b.limit, func(t *testing.T) {
 			if !b.runsByDefault {

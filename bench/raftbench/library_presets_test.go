@@ -36,6 +36,7 @@ func simulateMetric(t *testing.T, metric, flags string) float64 {
 // The puts keep every disk busy. A get waits for half a ReadIndex round on average, and then for its own.
 // A round takes one to three fsyncs, depending on how those of the nodes overlap.
 func TestGetsWaitForFsyncsWithEtcdPreset(t *testing.T) {
+	testutil.SkipIfRace(t, onlyChecksConclusions)
 	const (
 		fsync  = float64(100 * time.Millisecond)
 		getP50 = "get-" + results.MetricP50
@@ -59,12 +60,14 @@ func TestAppendsQueueAtFollowersWithRatisPreset(t *testing.T) {
 }
 
 func TestEachPutTakesAnFsyncWithOpenRaftPreset(t *testing.T) {
+	testutil.SkipIfRace(t, onlyChecksConclusions)
 	const load = "--preset openraft-0.9 --link-delay 20ms --disk-delay 10ms -c 256 --keys 10 --warmup 3s -d 3s"
 	assert.InEpsilon(t, 1/0.010, simulateMetric(t, results.MetricThroughput, load), 0.05)
 }
 
 // With batch-count=1 in a preset, a comparison would call all batching strategies equivalent.
 func TestBatchingFlagTakesEffectWithLibraryPresets(t *testing.T) {
+	testutil.SkipIfRace(t, onlyChecksConclusions)
 	const load = " --batching linger --linger 50ms --link-delay 1ms --disk-delay 1ms -c 2 --warmup 100ms -d 500ms"
 	for _, preset := range []string{"etcd", "etcd-raft", "hashicorp-raft", "openraft-0.9"} {
 		p50 := simulateMetric(t, results.MetricP50, "--preset "+preset+load)
@@ -75,6 +78,7 @@ func TestBatchingFlagTakesEffectWithLibraryPresets(t *testing.T) {
 // Two appends of 64 entries are in flight for a round trip and an fsync, whatever their size.
 func TestHashicorpPresetCountsEntries(t *testing.T) {
 	testutil.SkipIfShort(t)
+	testutil.SkipIfRace(t, onlyChecksConclusions)
 	const load = "--preset hashicorp-raft --link-delay 50ms --disk-delay 1ms -c 384 --keys 10 --warmup 1s -d 1s"
 	for _, size := range []string{"32", "2KiB"} {
 		assert.InEpsilon(t, 2*64/0.101, simulateMetric(t, results.MetricThroughput, load+" --value-size "+size), 0.05, size)
@@ -116,6 +120,7 @@ func TestLibraryPresetsAcceptOtherFlags(t *testing.T) {
 // 160 entries of 32 KiB are within max_payload_entries, but above gRPC's default limit.
 func TestOversizedAppendFailsWithOpenRaftPreset(t *testing.T) {
 	testutil.SkipIfShort(t)
+	testutil.SkipIfRace(t, onlyChecksConclusions)
 	args := strings.Fields("run --topology simulated --cores 0 --preset openraft-0.9 --link-delay 1ms " +
 		"--value-size 32KiB --keys 160 --rate 20 --warmup 100ms -d 1s --out " + newRunPath(t))
 	code, stdout, stderr := raftbench(t.Context(), append(args, "--events", "join at 100ms")...)

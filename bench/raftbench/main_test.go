@@ -131,3 +131,6 @@ func TestInformationalCommands(t *testing.T) {
 		assert.NotContains(t, stdout, "peer-addr", "experiments cannot set the identity of a node")
 	}
 }
+
+// onlyChecksConclusions is a reason to exempt a test from the race detector.
+const onlyChecksConclusions = "it only checks what simulated trials conclude, and other simulations use the detector"

@@ -19,6 +19,7 @@ import (
 	"raftlab/bench/internal/report/findings"
 	"raftlab/bench/internal/results/request"
 	"raftlab/bench/internal/testsupport/fakestore"
+	"raftlab/internal/testutil"
 	"raftlab/kv/setting"
 )
 
@@ -111,6 +112,7 @@ func TestTheHintToExplainKeepsTheLoad(t *testing.T) {
 
 // Whichever change --explain recommends, its command gives the settings that were measured.
 func TestTheCommandOfARemedyGivesItsSettings(t *testing.T) {
+	testutil.SkipIfRace(t, "it only plans runs, in a single goroutine")
 	counters := map[string]uint64{} // the load has reached every limit
 	for _, s := range new(experiment.DefaultSettings(experiment.NewRegistry())).All() {
 		for _, counter := range s.Evidence {

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
+
+	"raftlab/internal/testutil"
 )
 
 // These tests hold the rules of docs/tuning.md under the loads next to the one that shows them best.
@@ -51,6 +53,7 @@ func (l adviceLoad) expectLatency(t *testing.T, settings string, shortest, longe
 }
 
 func TestUnaryChunksMustHoldAllWritesInFlight(t *testing.T) {
+	testutil.SkipIfRace(t, onlyChecksMetrics)
 	base := adviceLoad{clients: 12, valueSize: 4 << 10, delay: 40 * time.Millisecond}
 	base.forNeighbors(t, func(t *testing.T, l adviceLoad) {
 		link := fmt.Sprintf("link-delay=%v packing=entry ", l.delay/2)
@@ -66,6 +69,7 @@ func TestUnaryChunksMustHoldAllWritesInFlight(t *testing.T) {
 }
 
 func TestWindowOfTwiceTheBandwidthDelayProductFillsTheLink(t *testing.T) {
+	testutil.SkipIfRace(t, onlyChecksMetrics)
 	base := adviceLoad{clients: 16, valueSize: 16 << 10, delay: 80 * time.Millisecond}
 	base.forNeighbors(t, func(t *testing.T, l adviceLoad) {
 		window := int(2 * linkBandwidth * l.delay.Seconds())
@@ -77,6 +81,7 @@ func TestWindowOfTwiceTheBandwidthDelayProductFillsTheLink(t *testing.T) {
 }
 
 func TestAdaptiveBatchingGivesPromptClientsOneFsync(t *testing.T) {
+	testutil.SkipIfRace(t, onlyChecksMetrics)
 	base := adviceLoad{clients: 16, valueSize: 256, delay: 40 * time.Millisecond}
 	base.forNeighbors(t, func(t *testing.T, l adviceLoad) {
 		results := virtualLoad{
@@ -91,6 +96,7 @@ func TestAdaptiveBatchingGivesPromptClientsOneFsync(t *testing.T) {
 
 // Clients need not return at once, as long as they return together.
 func TestLingeringGivesDistantClientsOneFsync(t *testing.T) {
+	testutil.SkipIfRace(t, onlyChecksMetrics)
 	base := adviceLoad{clients: 16, valueSize: 256, delay: 40 * time.Millisecond}
 	base.forNeighbors(t, func(t *testing.T, l adviceLoad) {
 		linger := fmt.Sprintf("batching=linger linger=%v batch-count=%d", 3*l.delay, l.clients)

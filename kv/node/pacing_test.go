@@ -17,6 +17,7 @@ import (
 // 50 MB/s, with all three divided by 16. That leaves the times as they are, and costs less CPU time.
 func TestPacingToleratesJitter(t *testing.T) {
 	testutil.SkipIfShort(t)
+	testutil.SkipIfRace(t, "it is slow, and other tests of pacing use the detector")
 	const (
 		ms                              = time.Millisecond
 		largeSize, chunkSize, bandwidth = 256 << 10, 4 << 10, 3_125_000

@@ -92,9 +92,13 @@ func singleFlow(name, settings string, f flow, want expectation) arithmeticCase 
 	return arithmeticCase{name: name, load: load, want: []expectation{want}}
 }
 
+// onlyChecksMetrics is a reason to exempt a test from the race detector.
+const onlyChecksMetrics = "it only checks metrics, and other tests of links and disks use the detector"
+
 // TestThroughputMatchesArithmetic holds results that a link or a disk limits near their ideal values.
 // A variant that falls short of its ideal would lose a comparison through a fault of ours.
 func TestThroughputMatchesArithmetic(t *testing.T) {
+	testutil.SkipIfRace(t, onlyChecksMetrics)
 	for _, group := range []struct {
 		name  string
 		cases []arithmeticCase

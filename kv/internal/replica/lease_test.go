@@ -315,6 +315,7 @@ func leaseRead(r *Replica, key string) (value string, fastPath bool, err error) 
 // was acknowledged or read before it started.
 func TestRandomLeases(t *testing.T) {
 	testutil.SkipIfShort(t)
+	testutil.SkipIfRace(t, "it has a single goroutine")
 	fixed := testutil.SeedsFrom(1, 36)
 	var runs, leaders, leaseReads, votesRejected, suspicions, pipelined int
 	testutil.ForSeeds(t, fixed, 360, func(t *testing.T, seed uint64) {

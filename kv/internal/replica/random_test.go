@@ -31,6 +31,7 @@ import (
 // log is compacted regardless of followers.
 func TestRandomCluster(t *testing.T) {
 	testutil.SkipIfShort(t)
+	testutil.SkipIfRace(t, "it has a single goroutine")
 	crashesAheadOfWAL := 0
 	ranAllFixed := testutil.ForSeeds(t, testutil.SeedsFrom(1, 36), 360, func(t *testing.T, seed uint64) {
 		env := newTestCluster(t, 4, 5, seed)

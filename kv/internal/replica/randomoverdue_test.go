@@ -17,6 +17,7 @@ import (
 // leader thus goes on confirming rounds while its successor acknowledges writes.
 func TestRandomLateRounds(t *testing.T) {
 	testutil.SkipIfShort(t)
+	testutil.SkipIfRace(t, "it has a single goroutine")
 	fixed := testutil.SeedsFrom(1, 18)
 	var total lateCounts
 	ranAllFixed := testutil.ForSeeds(t, fixed, 180, func(t *testing.T, seed uint64) {

@@ -36,7 +36,10 @@ func TestSimulation(t *testing.T) {
 		fixed = fixed[:1]
 	}
 	var runs, lateReads, crashesAheadOfWAL int
-	testutil.ForSeeds(t, fixed, 600, func(t *testing.T, seed uint64) {
+	testutil.ForSeeds(t, fixed, 1000, func(t *testing.T, seed uint64) {
+		if seed != 0 {
+			testutil.SkipIfRace(t, "it is slow, and seed 0 uses the detector")
+		}
 		s := simulate(t, seed)
 		runs++
 		lateReads += s.lateReads

@@ -92,6 +92,7 @@ func runIn(t *testing.T, truth groundTruth, timeout time.Duration, line string) 
 }
 
 func TestMain(m *testing.M) {
+	testutil.SkipPackageIfRace("they simulate long runs of the lab, whose own tests use the detector")
 	// This starts the runtime's signal goroutine, which must not be started inside a synctest bubble.
 	cli.IgnoreSIGPIPE()
 	testutil.ConfigureForSimulation()
