@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -229,6 +230,102 @@ func TestSegmentsArePreallocated(t *testing.T) {
 		size := len(f.content(segment1))
 		assert.LessOrEqual(t, size, 10000, "%s: %d bytes after Close", policy, size)
 	}
+}
+
+// Preallocation is not worth its zeros after a large write, or if they take the last free space.
+func TestPreallocationIsSkipped(t *testing.T) {
+	for name, tt := range map[string]struct {
+		entrySize int
+		capacity  int64
+	}{
+		"large write": {entrySize: 300 << 10},
+		"low space":   {entrySize: 100, capacity: tinyDisk},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newTestDir(t)
+			f.opts.SegmentSize = 0
+			f.fs.SetCapacity(tt.capacity)
+			writeEntry(t, open(t, f.opts), 1, tt.entrySize)
+			assert.LessOrEqual(t, len(f.content(segment1)), tt.entrySize+pageBytes)
+		})
+	}
+}
+
+// A write is synced if Raft acknowledges any of its messages. Other fsyncs would only cost time.
+func TestWhichWritesAreSynced(t *testing.T) {
+	entry := appendMessage(3, 1, 1, 0, 0, 0)
+	commit := appendMessage(0, 0, 0, 1, 0, 2)
+	for name, tt := range map[string]struct {
+		messages []*raftpb.Message
+		sync     string
+		want     uint64
+	}{
+		"entry":                     {messages: []*raftpb.Message{entry}, want: 1},
+		"entry, then commit index":  {messages: []*raftpb.Message{entry, commit}, want: 1},
+		"new term without a vote":   {messages: []*raftpb.Message{appendMessage(0, 0, 0, 2, 0, 0)}, want: 1},
+		"snapshot in the same term": {messages: []*raftpb.Message{resetMessage(9, 1)}, want: 1},
+		"commit index":              {messages: []*raftpb.Message{commit}},
+		"only responses":            {messages: []*raftpb.Message{{Responses: []*raftpb.Message{{}}}}},
+		"entry with sync=never":     {messages: []*raftpb.Message{entry}, sync: storage.SyncNever},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newTestDir(t)
+			f.opts.Sync = tt.sync
+			d := open(t, f.opts)
+			write(t, d, appendMessage(1, 2, 1, 1, 0, 0))
+			saveSnapshot(t, d, 9, 1, "state at 9")
+			before := d.Stats().Fsyncs
+			write(t, d, tt.messages...)
+			assert.Equal(t, tt.want, d.Stats().Fsyncs-before)
+		})
+	}
+}
+
+// The write that starts a segment waits for no fsync of the previous one, which is durable already.
+func TestDurableSegmentIsNotSyncedAgain(t *testing.T) {
+	f := newTestDir(t)
+	d := open(t, f.opts)
+	writeEntry(t, d, 1, int(f.opts.SegmentSize))
+	before := d.Stats().Fsyncs
+	writeEntry(t, d, 2, 10)
+	assert.EqualValues(t, 2, d.Stats().Fsyncs-before, "one for the new segment, and one for the entry")
+}
+
+// Only a full disk is waited for, and only until the node shuts down.
+func TestFailedWriteIsNotRetried(t *testing.T) {
+	t.Run("I/O error", func(t *testing.T) {
+		f := newTestDir(t)
+		d := open(t, f.opts)
+		f.failOnce("write", syscall.EIO)
+		assert.ErrorIs(t, d.Write([]*raftpb.Message{appendMessage(1, 1, 1, 1, 1, 0)}), syscall.EIO)
+	})
+	t.Run("full disk after StopWaiting", func(t *testing.T) {
+		f := newTestDir(t)
+		d := open(t, f.opts)
+		d.StopWaiting()
+		f.failOnce("write", syscall.ENOSPC)
+		err := d.Write([]*raftpb.Message{appendMessage(1, 1, 1, 1, 1, 0)})
+		require.ErrorIs(t, err, storage.ErrNoSpace)
+		assert.EqualError(t, d.Close(), err.Error(), "Close must name the cause only once")
+	})
+	t.Run("full disk in Open", func(t *testing.T) {
+		f := newTestDir(t)
+		f.fs.SetCapacity(1)
+		_, err := storage.Open(f.opts)
+		assert.ErrorIs(t, err, storage.ErrNoSpace)
+	})
+}
+
+// A snapshot removes only the previous one, and does not mind if an operator has done so to make room.
+func TestSnapshotReplacesThePreviousOne(t *testing.T) {
+	f := newTestDir(t)
+	d := open(t, f.opts)
+	ops := f.opsOf(func() { saveSnapshot(t, d, 2, 1, "state at 2") })
+	assert.NotContains(t, strings.Join(ops, "\n"), "remove", "the first snapshot")
+
+	f.remove(snapshot2)
+	saveSnapshot(t, d, 3, 1, "state at 3")
+	assert.Empty(t, f.log.String())
 }
 
 // The spares of a large store would take up its space long after it has shrunk.

@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
+
+	"go.etcd.io/raft/v3/raftpb"
 )
 
 // SealSegment turns arbitrary bytes into a segment with a valid header and with records whose
@@ -30,6 +32,28 @@ func SealSegment(b []byte, incarnation uint64) []byte {
 		b = rest[length:]
 	}
 	return append(out, b...)
+}
+
+// AppendIntactRecord appends a record with correct checksums to a segment, whatever its content.
+func AppendIntactRecord(segment []byte, kind byte, syncedSize int64, m *raftpb.Message) ([]byte, error) {
+	seed := segmentHeaderCRC(segment)
+	offset := int64(len(segment))
+	record, err := appendRecord(nil, seed, offset, syncedSize, m)
+	if err != nil {
+		return nil, err
+	}
+	record[20] = kind
+	binary.LittleEndian.PutUint32(record, recordHeaderCRC(seed, offset, record))
+	return append(segment, record...), nil
+}
+
+// SetPrevSize returns a function that changes the size that a segment expects of the previous one.
+func SetPrevSize(size int64) func(segment []byte) []byte {
+	return func(segment []byte) []byte {
+		header := decodeSegmentHeader(segment)
+		copy(segment, appendSegmentHeader(nil, header.incarnation, header.number, size))
+		return segment
+	}
 }
 
 // BlocksWrites reports whether somebody holds a lock that Write needs.

@@ -228,6 +228,8 @@ func TestEntriesOutOfRange(t *testing.T) {
 	require.ErrorIs(t, err, raft.ErrCompacted)
 	_, err = m.Entries(3, 7, math.MaxUint64)
 	require.ErrorIs(t, err, raft.ErrUnavailable)
+	_, err = m.Entries(5, 4, math.MaxUint64)
+	require.ErrorIs(t, err, raft.ErrUnavailable, "an inverted range")
 	_, err = m.Snapshot()
 	require.ErrorIs(t, err, raft.ErrSnapshotTemporarilyUnavailable)
 	require.Error(t, m.Append([]*raftpb.Entry{entry(6, 1, nil), entry(8, 1, nil)}, nil))

@@ -11,6 +11,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -23,6 +24,7 @@ import (
 
 const (
 	segmentPrefix = "journal-"
+	kindMessage   = 1
 
 	replaceNodeAdvice = "; remove the node from the cluster and add it again with a new ID and an empty data directory"
 	writeAccessAdvice = "; give this user write access, or choose another directory"
@@ -53,6 +55,38 @@ func newTestDir(t testing.TB) *testDir {
 		Logger:      slog.New(handler),
 	}
 	return f
+}
+
+// failOps makes the operations of a kind fail if their path begins with prefix.
+func (f *testDir) failOps(kind, prefix string, err error) {
+	f.fs.BeforeOp = func(op storagetest.Op) error {
+		if op.Kind == kind && strings.HasPrefix(op.Name, prefix) {
+			return err
+		}
+		return nil
+	}
+}
+
+// failOnce makes the next operation of a kind fail.
+func (f *testDir) failOnce(kind string, err error) {
+	f.fs.BeforeOp = func(op storagetest.Op) error {
+		if op.Kind != kind {
+			return nil
+		}
+		f.fs.BeforeOp = nil
+		return err
+	}
+}
+
+// opsOf returns the operations with which action modifies or syncs the file system.
+func (f *testDir) opsOf(action func()) (ops []string) {
+	f.fs.BeforeOp = func(op storagetest.Op) error {
+		ops = append(ops, op.String())
+		return nil
+	}
+	action()
+	f.fs.BeforeOp = nil
+	return ops
 }
 
 func (f *testDir) withDisk(use func(d *storage.Disk)) {
@@ -102,6 +136,21 @@ func (f *testDir) path(name string) string { return filepath.Join(f.opts.Dir, na
 func (f *testDir) modify(name string, modify func([]byte) []byte) {
 	f.t.Helper()
 	require.NoError(f.t, f.fs.ModifyFile(f.path(name), modify))
+}
+
+// appendIntactRecord appends a record that only a bug can have written, since its checksums match.
+func (f *testDir) appendIntactRecord(name string, kind byte, syncedSize int64, m *raftpb.Message) {
+	f.t.Helper()
+	segment, err := storage.AppendIntactRecord(f.content(name), kind, syncedSize, m)
+	require.NoError(f.t, err)
+	f.put(name, segment)
+}
+
+// continueFrom empties a segment, except for a first record that names the entry before it.
+func (f *testDir) continueFrom(name string, index, term uint64) {
+	f.t.Helper()
+	f.modify(name, truncate(40))
+	f.appendIntactRecord(name, kindMessage, 0, &raftpb.Message{Index: &index, LogTerm: &term})
 }
 
 func (f *testDir) put(name string, data []byte) {
@@ -155,6 +204,9 @@ func resetToSnapshot(t testing.TB) *testDir {
 	})
 	return f
 }
+
+// identityIsMissing is the error for a directory that has lost its identity file.
+const identityIsMissing = "/d is corrupt: it contains data, but IDENTITY is missing" + replaceNodeAdvice
 
 // butWasSynced ends the error for an invalid record that the last record of oneSegment shows to
 // have been synced.
@@ -253,6 +305,54 @@ var recoveryTests = []struct {
 		corrupt: func(f *testDir) { f.modify(segment1, flipBit(190)) },
 		last:    2,
 		log:     truncationLog(160, 40, "record payload checksum mismatch"),
+	},
+	{
+		name:    "intact last record that leaves a gap is no torn write",
+		setup:   oneSegment,
+		corrupt: func(f *testDir) { f.appendIntactRecord(segment1, kindMessage, 200, appendMessage(5, 1, 1, 0, 0, 0)) },
+		err:     corruptAt(segment1, 200, "entry 5 leaves a gap after the last index 3"),
+	},
+	{
+		name:    "intact last record of an unknown kind",
+		setup:   oneSegment,
+		corrupt: func(f *testDir) { f.appendIntactRecord(segment1, 7, 200, appendMessage(4, 1, 1, 0, 0, 0)) },
+		err:     corruptAt(segment1, 200, "invalid record with kind 7 and synced size 200"),
+	},
+	{
+		name:    "intact last record that claims to have been synced before it was written",
+		setup:   oneSegment,
+		corrupt: func(f *testDir) { f.appendIntactRecord(segment1, kindMessage, 240, appendMessage(4, 1, 1, 0, 0, 0)) },
+		err:     corruptAt(segment1, 200, "invalid record with kind 1 and synced size 240"),
+	},
+	{
+		name:    "intact last record that replaces an entry of the snapshot",
+		setup:   resetToSnapshot,
+		corrupt: func(f *testDir) { f.appendIntactRecord(segment1, kindMessage, 0, appendMessage(3, 1, 1, 0, 0, 0)) },
+		err:     corruptAt(segment1, 120, "entry 3 is before the log, which starts after index 3"),
+	},
+	{
+		name:    "segment that continues a longer log",
+		setup:   threeSegments,
+		corrupt: func(f *testDir) { f.continueFrom(segment3, 5, 1) },
+		err:     corruptAt(segment3, 40, "segment continues from index 5, term 1, but the log ends at index 2, term 1"),
+	},
+	{
+		name:    "segment that continues a conflicting log",
+		setup:   threeSegments,
+		corrupt: func(f *testDir) { f.continueFrom(segment3, 2, 4) },
+		err:     corruptAt(segment3, 40, "segment continues from index 2, term 4, but the log ends at index 2, term 1"),
+	},
+	{
+		name:    "segment that expects more records in the previous one",
+		setup:   threeSegments,
+		corrupt: func(f *testDir) { f.modify(segment2, storage.SetPrevSize(144)) },
+		err:     corruptAt(segment1, 120, "segment ends here, but the next segment expects 144 bytes"),
+	},
+	{
+		name:    "segment that expects less than a header of the previous one",
+		setup:   threeSegments,
+		corrupt: func(f *testDir) { f.modify(segment2, storage.SetPrevSize(-8)) },
+		err:     corruptAt(segment1, 40, "first record is missing"),
 	},
 	{
 		name:    "segment without a header",
@@ -381,6 +481,18 @@ var recoveryTests = []struct {
 		err:     "/d/notes.txt does not belong in a data directory; move it, or choose another directory",
 	},
 	{
+		name:    "foreign temporary file is not removed",
+		setup:   oneSegment,
+		corrupt: func(f *testDir) { f.put("notes.tmp", nil) },
+		err:     "/d/notes.tmp does not belong in a data directory; move it, or choose another directory",
+	},
+	{
+		name:    "foreign file with a number that no segment has",
+		setup:   oneSegment,
+		corrupt: func(f *testDir) { f.put("journal-0000000000", nil) },
+		err:     "/d/journal-0000000000 does not belong in a data directory; move it, or choose another directory",
+	},
+	{
 		name:  "foreign file in a new directory",
 		setup: newTestDir,
 		corrupt: func(f *testDir) {
@@ -454,6 +566,29 @@ var recoveryTests = []struct {
 		log:      `level=INFO msg="advanced the log to the latest snapshot" dir=/d index=9 reset=true`,
 	},
 	{
+		name:     "crash before a conflicting log was reset to a snapshot",
+		setup:    oneSegment,
+		corrupt:  func(f *testDir) { f.withDisk(func(d *storage.Disk) { saveSnapshot(f.t, d, 2, 4, "state at 2") }) },
+		last:     2,
+		snapshot: 2,
+		log:      `level=INFO msg="advanced the log to the latest snapshot" dir=/d index=2 reset=true`,
+	},
+	{
+		name:     "crash before the commit index of a snapshot was synced",
+		setup:    oneSegment,
+		corrupt:  func(f *testDir) { f.withDisk(func(d *storage.Disk) { saveSnapshot(f.t, d, 2, 1, "state at 2") }) },
+		last:     3,
+		snapshot: 2,
+		log:      `level=INFO msg="advanced the log to the latest snapshot" dir=/d index=2 reset=false`,
+	},
+	{
+		name:    "snapshot that conflicts with a committed entry",
+		setup:   withSnapshot,
+		corrupt: func(f *testDir) { f.withDisk(func(d *storage.Disk) { saveSnapshot(f.t, d, 3, 4, "state at 3") }) },
+		err: "/d/snapshot-00000000000000000003 is corrupt: it has term 4 at index 3, " +
+			"but the committed entry in the WAL has term 1" + replaceNodeAdvice,
+	},
+	{
 		name:  "leftover files",
 		setup: oneSegment,
 		corrupt: func(f *testDir) {
@@ -470,7 +605,45 @@ var recoveryTests = []struct {
 		name:    "identity missing",
 		setup:   oneSegment,
 		corrupt: func(f *testDir) { f.remove("IDENTITY") },
-		err:     "/d is corrupt: it contains data, but IDENTITY is missing" + replaceNodeAdvice,
+		err:     identityIsMissing,
+	},
+	{
+		name:  "identity missing beside only a snapshot",
+		setup: newTestDir,
+		corrupt: func(f *testDir) {
+			f.withDisk(func(d *storage.Disk) { saveSnapshot(f.t, d, 3, 1, "state at 3") })
+			f.remove("IDENTITY")
+		},
+		err: identityIsMissing,
+	},
+	{
+		name:  "identity missing, and the first of several segments has no entries",
+		setup: threeSegments,
+		corrupt: func(f *testDir) {
+			f.modify(segment1, truncate(72))
+			f.remove("IDENTITY")
+		},
+		err: identityIsMissing,
+	},
+	{
+		name:  "identity missing beside the remains of a later segment",
+		setup: threeSegments,
+		corrupt: func(f *testDir) {
+			f.modify(segment3, truncate(40))
+			f.remove(segment1)
+			f.remove(segment2)
+			f.remove("IDENTITY")
+		},
+		err: identityIsMissing,
+	},
+	{
+		name:  "lease promise changed",
+		setup: oneSegment,
+		corrupt: func(f *testDir) {
+			f.withDisk(func(d *storage.Disk) { require.NoError(f.t, d.SetLeasePromise(900)) })
+			f.modify("IDENTITY", func(b []byte) []byte { return bytes.Replace(b, []byte(`nanos":9`), []byte(`nanos":1`), 1) })
+		},
+		err: "/d/IDENTITY is corrupt: checksum mismatch" + replaceNodeAdvice,
 	},
 	{
 		name:    "identity truncated",
@@ -518,17 +691,10 @@ var recoveryTests = []struct {
 		err: "data directory /d is locked by another process; stop the other node, or choose another directory",
 	},
 	{
-		name:  "not writable",
-		setup: oneSegment,
-		corrupt: func(f *testDir) {
-			f.fs.BeforeOp = func(op storagetest.Op) error {
-				if op.Kind == "lock" {
-					return fs.ErrPermission
-				}
-				return nil
-			}
-		},
-		err: "data directory /d is not writable: lock /d/LOCK: permission denied" + writeAccessAdvice,
+		name:    "not writable",
+		setup:   oneSegment,
+		corrupt: func(f *testDir) { f.failOps("lock", "/d", fs.ErrPermission) },
+		err:     "data directory /d is not writable: lock /d/LOCK: permission denied" + writeAccessAdvice,
 	},
 	{
 		name:  "parent cannot be created",
@@ -544,6 +710,39 @@ var recoveryTests = []struct {
 		},
 		err: "cannot create data directory /a/b: mkdir /a: permission denied" + writeAccessAdvice,
 	},
+	{
+		name:  "working directory was removed",
+		setup: newTestDir,
+		corrupt: func(f *testDir) {
+			f.opts.Dir = "d"
+			f.failOps("mkdir", "", fs.ErrNotExist)
+		},
+		err: "cannot create data directory d: mkdir .: file does not exist" + writeAccessAdvice,
+	},
+}
+
+// An administrator may have created the data directory in a place to which the node has little access.
+func TestOpenNeedsNothingOfTheParents(t *testing.T) {
+	for name, tt := range map[string]struct {
+		dir     string // whose fsync fails
+		syncErr error
+	}{
+		"the parent is not readable":             {dir: "/mnt", syncErr: fs.ErrPermission},
+		"the root is on a read-only file system": {dir: "/", syncErr: syscall.EINVAL},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newTestDir(t)
+			f.opts.Dir = "/mnt/d"
+			require.NoError(t, errors.Join(f.fs.Mkdir("/mnt"), f.fs.Mkdir("/mnt/d")))
+			f.fs.BeforeOp = func(op storagetest.Op) error {
+				if op.Kind == "syncdir" && op.Name == tt.dir {
+					return tt.syncErr
+				}
+				return nil
+			}
+			require.NoError(t, open(t, f.opts).Close())
+		})
+	}
 }
 
 // staleSegment returns a 320-byte segment from another directory. It stands in for the old content

@@ -2,6 +2,7 @@ package storage_test
 
 import (
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -68,6 +69,59 @@ func TestWritesContinueWhileFilesAreReclaimed(t *testing.T) {
 		assert.Contains(t, seen, kind)
 	}
 	require.NoError(t, d.Close())
+}
+
+// openWithObsoleteSegment returns a Disk with two segments, and a snapshot at index 1 that covers the first.
+func openWithObsoleteSegment(t *testing.T, f *testDir) *storage.Disk {
+	d := open(t, f.opts)
+	writeEntry(t, d, 1, int(f.opts.SegmentSize))
+	writeEntry(t, d, 2, 10)
+	saveSnapshot(t, d, 1, 1, "state")
+	return d
+}
+
+// A node may have neither voted nor learned of a commit. It still must not forget its term.
+func TestTermSurvivesTheReleaseOfItsSegment(t *testing.T) {
+	f := newTestDir(t)
+	f.opts.SegmentSize = 100
+	f.withDisk(func(d *storage.Disk) {
+		write(t, d, appendMessage(0, 0, 0, 5, 0, 0))
+		write(t, d, appendMessage(1, 1, 5, 0, 0, 0))
+		ops := f.opsOf(func() { require.NoError(t, d.Release(0)) })
+		require.Contains(t, ops, "remove /d/"+segment1)
+	})
+	f.withDisk(func(d *storage.Disk) { requireLog(t, d, 1, 1, 5, 0, 0) })
+}
+
+// A spare only makes fsyncs cheaper, and its new name has to be durable.
+func TestSegmentsAreNotRecycledWithoutFsyncs(t *testing.T) {
+	f := newTestDir(t)
+	f.opts.Sync = storage.SyncNever
+	d := openWithObsoleteSegment(t, f)
+	ops := f.opsOf(func() { require.NoError(t, d.Release(1)) })
+	assert.Equal(t, []string{"remove /d/" + segment1}, ops)
+}
+
+// A node that rejects writes for lack of space has to learn that it may go on. Otherwise a
+// measurement would only hold up the writes.
+func TestReleaseMeasuresOnlyLowSpace(t *testing.T) {
+	for _, capacity := range []int64{tinyDisk, 0} {
+		f := newTestDir(t)
+		f.fs.SetCapacity(capacity)
+		d := openWithObsoleteSegment(t, f)
+		next := d.NextMeasurement()
+		require.NoError(t, d.Release(1))
+		hasMeasured := d.NextMeasurement() != next
+		assert.Equal(t, capacity == tinyDisk, hasMeasured, "capacity %d", capacity)
+	}
+}
+
+func TestReleaseReportsItsErrorWhileSpaceIsLow(t *testing.T) {
+	f := newTestDir(t)
+	f.fs.SetCapacity(tinyDisk)
+	d := openWithObsoleteSegment(t, f)
+	f.failOnce("remove", syscall.EIO)
+	assert.ErrorIs(t, d.Release(1), syscall.EIO)
 }
 
 // Once Close has unlocked the directory, another process may own the files in it.

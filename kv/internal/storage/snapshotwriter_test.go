@@ -35,17 +35,20 @@ func TestDirtyBytesOfASnapshotAreBounded(t *testing.T) {
 		name  string
 		piece int
 		idle  time.Duration
+		sync  string
 		want  int
 	}{
 		{name: "small writes", piece: 1000, want: 512 << 10},
 		{name: "one large write", piece: size, want: 512 << 10},
 		{name: "idle WAL", piece: 1000, idle: time.Second, want: 8 << 20},
+		{name: "WAL without fsyncs to delay", piece: 1000, sync: storage.SyncNever, want: 8 << 20},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f := newTestDir(t)
+				f.opts.Sync = tt.sync
 				d := open(t, f.opts)
-				writeEntry(t, d, 1, 100)
+				write(t, d, appendMessage(1, 1, 1, 1, 0, 0), appendMessage(0, 0, 0, 1, 0, 1)) // an entry and a commit index
 				time.Sleep(tt.idle)
 				write(t, d, appendMessage(0, 0, 0, 2, 0, 1)) // a new term, as on a node that joins
 

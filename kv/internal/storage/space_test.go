@@ -5,6 +5,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,6 +16,21 @@ import (
 
 	"raftlab/kv/internal/storage"
 )
+
+// Space is low on disks of these capacities, and only the larger one has room for the ballast file.
+const (
+	tinyDisk  = 10 << 20
+	smallDisk = 24 << 20
+)
+
+const ballastName = "journal-9999999999.tmp"
+
+func (f *testDir) names() []string {
+	f.t.Helper()
+	names, err := f.fs.List(f.opts.Dir)
+	require.NoError(f.t, err)
+	return names
+}
 
 // The WAL waits while the disk is full. No data is lost, whether space is freed or the node shuts
 // down.
@@ -64,6 +80,63 @@ func TestWALWaitsForSpace(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A quota stops the WAL although the file system has free space.
+func TestWALWaitsForQuota(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newTestDir(t)
+		f.fs.SetCapacity(smallDisk)
+		d := open(t, f.opts)
+		require.Contains(t, f.names(), ballastName)
+		f.failOps("write", f.path(segment1), syscall.EDQUOT)
+		written := make(chan error)
+		go func() { written <- d.Write([]*raftpb.Message{appendMessage(1, 1, 1, 1, 1, 0)}) }()
+		synctest.Wait()
+
+		assert.True(t, d.Stalled())
+		assert.NotContains(t, f.names(), ballastName, "the WAL needs its space")
+		assert.Positive(t, d.MakeRoom(smallDisk), "MakeRoom must not wait for the write")
+		d.StopWaiting()
+		assert.ErrorIs(t, <-written, storage.ErrNoSpace)
+	})
+}
+
+// A node calls CheckSpace and MakeRoom again and again, so they must not cause I/O that frees nothing.
+func TestNoIOWithoutSpaceToGain(t *testing.T) {
+	checkSpace := func(d *storage.Disk) { d.CheckSpace() }
+	makeRoom := func(d *storage.Disk) { d.MakeRoom(smallDisk) }
+	for name, tt := range map[string]struct {
+		capacity, segmentSize int64
+		hasEntry              bool
+		call                  func(*storage.Disk)
+	}{
+		"CheckSpace with a full segment and enough space": {segmentSize: 100, hasEntry: true, call: checkSpace},
+		"CheckSpace with ballast and without entries":     {capacity: smallDisk, segmentSize: 100, call: checkSpace},
+		"MakeRoom without entries":                        {capacity: tinyDisk, call: makeRoom},
+		"MakeRoom with an entry that no snapshot covers":  {capacity: tinyDisk, hasEntry: true, call: makeRoom},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newTestDir(t)
+			f.opts.SegmentSize = tt.segmentSize
+			f.fs.SetCapacity(tt.capacity)
+			d := open(t, f.opts)
+			if tt.hasEntry {
+				writeEntry(t, d, 1, 100)
+			}
+			assert.Empty(t, f.opsOf(func() { tt.call(d) }))
+		})
+	}
+}
+
+// A ballast file with a hole would count as more free space than its removal yields.
+func TestIncompleteBallastIsRemoved(t *testing.T) {
+	f := newTestDir(t)
+	d := open(t, f.opts)
+	f.fs.SetCapacity(smallDisk)
+	f.failOnce("write", syscall.ENOSPC)
+	require.True(t, d.CheckSpace(), "space is not low")
+	assert.NotContains(t, f.names(), ballastName)
 }
 
 // While space is low, a node keeps no spare segments.
@@ -215,4 +288,22 @@ func TestSnapshotLeavesSpaceForWAL(t *testing.T) {
 		write(t, d, appendMessage(2, 1, 1, 0, 0, 0))
 		saveSnapshot(t, d, 1, 1, "it fits")
 	})
+}
+
+// Only a snapshot lets the WAL shrink, so a small one may use the space that is reserved for the WAL.
+func TestSmallSnapshotFitsOnANearlyFullDisk(t *testing.T) {
+	f := newTestDir(t)
+	f.fs.SetCapacity(1 << 20)
+	assert.NoError(t, trySaveSnapshot(open(t, f.opts), 1, writeState(1, 1, "state")))
+}
+
+// unmeasurableFS is a file system that does not tell its free space.
+type unmeasurableFS struct{ storage.FS }
+
+func (unmeasurableFS) Free(string) (int64, error) { return 0, syscall.ENOSYS }
+
+func TestLargeSnapshotIsSavedIfFreeSpaceIsUnknown(t *testing.T) {
+	f := newTestDir(t)
+	f.opts.FS = unmeasurableFS{f.fs}
+	assert.NoError(t, trySaveSnapshot(open(t, f.opts), 1, writeZeros(9<<20, 1<<20)))
 }
