@@ -16,7 +16,7 @@ type limitedFile struct {
 
 func (f *limitedFile) WriteAt(p []byte, offset int64) (int, error) {
 	n, err := f.File.WriteAt(p, offset)
-	if isClean := f.dirtyEnd == 0; isClean || offset < f.dirtyStart {
+	if isClean := f.dirtyEnd == 0; isClean {
 		f.dirtyStart = offset &^ (pageSize - 1)
 	}
 	f.dirtyEnd = max(f.dirtyEnd, roundUpToPage(offset+int64(n)))

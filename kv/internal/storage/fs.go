@@ -63,7 +63,7 @@ func mkdirAll(fsys FS, dir string) error {
 		// An earlier Open may have failed between Mkdir and SyncDir, so sync again. If we may not open
 		// the parent, another user must have created dir. Creating the lock file will reveal whether
 		// dir really is a directory.
-		if err := fsys.SyncDir(parent); err != nil && !errors.Is(err, fs.ErrPermission) {
+		if err := fsys.SyncDir(parent); !errors.Is(err, fs.ErrPermission) {
 			return err
 		}
 		return nil

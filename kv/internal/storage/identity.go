@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"io"
 	"io/fs"
 	"path/filepath"
 	"time"
@@ -68,7 +67,7 @@ func loadIdentity(fsys FS, dir string) (identity, error) {
 			return fmt.Errorf("%s is %w: it has %d bytes, expected at most %d", path, ErrCorrupt, size, maxIdentitySize)
 		}
 		data = make([]byte, size)
-		if _, err := file.ReadAt(data, 0); err != nil && !errors.Is(err, io.EOF) {
+		if _, err := file.ReadAt(data, 0); err != nil {
 			return fmt.Errorf("%s: %w", path, err)
 		}
 		return nil

@@ -128,7 +128,7 @@ func (r *replayer) replaySegment(f, next *segmentFile, isFirst bool) error {
 	end := f.fileSize
 	if next != nil {
 		end = next.prevSize
-		if f.fileSize < end || end < segmentHeaderSize {
+		if f.fileSize < end {
 			reason := fmt.Sprintf("file has %d bytes, but the next segment expects %d", f.fileSize, end)
 			return corruptAt(f.path, f.fileSize, reason)
 		}
@@ -193,7 +193,7 @@ func (r *replayer) replayMessage(m *raftpb.Message, offset int64, isFirstSegment
 	}
 
 	entries := m.GetEntries()
-	startsBeforeLog := m.GetSnapshot() == nil && len(entries) > 0 && entries[0].GetIndex() <= w.baseIndex
+	startsBeforeLog := len(entries) > 0 && entries[0].GetIndex() <= w.baseIndex
 	if r.startsAfterRelease && startsBeforeLog {
 		r.resetLog(entries[0].GetIndex()-1, 0)
 	}
