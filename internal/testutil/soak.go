@@ -99,7 +99,7 @@ func readSeed(t testing.TB) (seed uint64, isGiven bool) {
 	t.Helper()
 	text := os.Getenv(seedVariable)
 	if text == "" {
-		return uint64(rand.Uint32()), false
+		return uint64(rand.Uint32()), false //nolint:gosec // not used for security
 	}
 	seed, err := strconv.ParseUint(text, 10, 64)
 	require.NoError(t, err, "%s must be a nonnegative integer", seedVariable)
