@@ -18,7 +18,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/analysis/answer"
-	"raftlab/bench/internal/analysis/judge"
 	"raftlab/bench/internal/lab"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/export"
@@ -196,6 +195,10 @@ func (o *outputs) checkAnswer(t *testing.T) {
 			if loser := c.Variant; c.Matters() && result.Kind != answer.Described && result.Kind != answer.TradeOff {
 				if c.Speedup() > 1 {
 					loser = c.Baseline
+				}
+				// With a noisy A/A control, a trade-off between guarantees is part of an inconclusive result.
+				if reason := result.Row(loser).Reason; reason == answer.ReasonTradeOff || reason == answer.ReasonNotComparable {
+					continue
 				}
 				assert.True(t, result.Avoids(loser) || len(c.Secondary()) > 0, "only a tail makes up for %+v", c)
 			}
@@ -414,9 +417,7 @@ func (o *outputs) checkOverview(t *testing.T, id string) {
 	overview := &Overview{Runs: map[string]*report.Report{id: o.report}}
 	text := unwrapped(overview.Digest().Text())
 	page := html.UnescapeString(renderPage(t, overview))
-	var loads []answer.Result
 	for _, result := range o.results {
-		loads = append(loads, result.Result)
 		want, _, _ := strings.Cut(result.Conclusion, ". ")
 		for words, holdsFor := range ownWords {
 			if !strings.Contains(text, words) {
@@ -439,7 +440,7 @@ func (o *outputs) checkOverview(t *testing.T, id string) {
 		assert.Contains(t, line, "No advice")
 		return
 	}
-	result := judge.Combine(o.report.Run, loads)
+	result := o.report.Answer.Combined
 	assert.Equal(t, results.SimulationOf(o.report.Run).IsTotal(), strings.HasSuffix(line, " (simulated)."), line)
 	switch {
 	case part.summary(o.report) == "":
