@@ -43,8 +43,8 @@ func (c *core) hardLimit() uint64 {
 // maybeCompact discards applied entries when the log exceeds Config.LogEntries or Config.LogSize.
 // See core.log for the entries that it must retain.
 func (c *core) maybeCompact() {
-	first, err := c.log.FirstIndex()
-	if err != nil || c.applied < first || c.isLogStale() {
+	first, _ := c.log.FirstIndex()
+	if c.applied < first || c.isLogStale() {
 		return
 	}
 	count := c.applied - first + 1

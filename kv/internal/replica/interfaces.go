@@ -13,7 +13,7 @@ import (
 
 // Log holds the Raft log and hard state in memory, where Raft reads them. If the replica has a
 // WAL, the log only contains durable entries, except for those of earlyApply. It is used by one
-// goroutine at a time.
+// goroutine at a time. FirstIndex and LastIndex must not fail, because Raft panics if they do.
 type Log interface {
 	raft.Storage
 	// Append adds entries, replacing all existing entries from the index of the first one onward.

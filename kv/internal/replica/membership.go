@@ -38,7 +38,7 @@ func (c *core) Init(clusterID uint64, members ...*kvv1.Member) (created bool, er
 	if c.membership.GetClusterId() != 0 {
 		return false, nil
 	}
-	if last, err := c.log.LastIndex(); err != nil || last != 0 {
+	if last, _ := c.log.LastIndex(); last != 0 {
 		return false, rejectf("the log is not empty: this node is already joining a cluster")
 	}
 
@@ -282,7 +282,7 @@ func (c *core) maybeLeaveJoint() {
 	if c.role != raft.StateLeader || !isJoint(c.membership) {
 		return
 	}
-	if last, err := c.log.LastIndex(); err != nil || last != c.applied {
+	if last, _ := c.log.LastIndex(); last != c.applied {
 		return // Raft will retry when it applies the remaining entries
 	}
 	// An entry without data is the empty change, which leaves the joint configuration. If Raft

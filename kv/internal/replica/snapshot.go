@@ -55,10 +55,10 @@ func (s *snapshotStorage) Snapshot() (*raftpb.Snapshot, error) {
 
 // isViewUsable reports whether a follower could install the view and then continue from the log.
 func (s *snapshotStorage) isViewUsable() bool {
-	first, err := s.FirstIndex()
-	if err != nil || s.view == nil {
+	if s.view == nil {
 		return false
 	}
+	first, _ := s.FirstIndex()
 	// A snapshot from before the last configuration change may not list its recipient as a member,
 	// and the recipient would silently ignore it (pitfall 18).
 	index := s.view.State().Index

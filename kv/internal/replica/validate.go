@@ -24,7 +24,7 @@ func (c *core) validateMessage(m *raftpb.Message) bool {
 	if isHeartbeat {
 		// A leader never sends a commit index beyond the entries that this node has acknowledged.
 		// If it does, this node has lost part of its log, and Raft would panic (pitfalls 14, 19).
-		if last, err := c.log.LastIndex(); err != nil || m.GetCommit() > last {
+		if last, _ := c.log.LastIndex(); m.GetCommit() > last {
 			c.problem = problemLostEntries
 			c.rejectMessage(m, problemLostEntries, "commit", m.GetCommit(), "last", last)
 			return false
