@@ -74,7 +74,7 @@ func (c *core) maybeCompact() {
 	// Give up the slowest follower first, because the others may still catch up.
 	for index < target && c.logBytes() > c.hardLimit() {
 		index = min(target, c.maxCompactIndex(index+1))
-		compacted = c.compact(index, problemLogCompacted) || compacted
+		compacted = c.compact(index, problemLogCompacted)
 	}
 	if compacted {
 		c.counters.LogRetentionReached++

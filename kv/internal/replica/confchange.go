@@ -189,11 +189,11 @@ func nextMembership(old *kvv1.Membership, cs *raftpb.ConfState, change *kvv1.Mem
 }
 
 // hasRole reports whether a node is a voter or a learner in either half of the configuration.
+// Raft ensures that those in LearnersNext are outgoing voters.
 func hasRole(m *kvv1.Membership, id uint64) bool {
 	return slices.Contains(m.GetVoters(), id) ||
 		slices.Contains(m.GetLearners(), id) ||
-		slices.Contains(m.GetVotersOutgoing(), id) ||
-		slices.Contains(m.GetLearnersNext(), id)
+		slices.Contains(m.GetVotersOutgoing(), id)
 }
 
 // sortedIDs returns a sorted copy of ids.

@@ -267,10 +267,9 @@ func (c *core) Tick() {
 
 // maybeForgetLeader forgets a leader that has been silent for two election timeouts. A voter would
 // have campaigned by then, but Raft lets a learner or a removed node keep a dead leader forever
-// (pitfall 22).
+// (pitfall 22). Raft ignores the call unless the node follows a leader.
 func (c *core) maybeForgetLeader() {
-	hasLeader := c.role == raft.StateFollower && c.leader != raft.None
-	if hasLeader && c.ticks > c.noVoteBefore+uint64(c.cfg.ElectionTicks) {
+	if c.ticks > c.noVoteBefore+uint64(c.cfg.ElectionTicks) {
 		_ = c.rn.ForgetLeader() // can only fail with raft.ReadOnlyLeaseBased
 	}
 }

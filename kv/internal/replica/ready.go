@@ -89,11 +89,11 @@ func (c *core) handleOutgoing(m *raftpb.Message, eff *effects) {
 	eff.messages = append(eff.messages, m)
 }
 
-// handleSoftState handles a change of role or leader. prevTerm is the term before this Ready.
+// handleSoftState handles a change of role or leader, so a node that was the leader no longer is.
+// prevTerm is the term before this Ready.
 func (c *core) handleSoftState(soft raft.SoftState, prevTerm uint64, eff *effects) {
-	wasLeader := c.role == raft.StateLeader
 	isLeader := soft.RaftState == raft.StateLeader
-	if wasLeader && !isLeader {
+	if c.role == raft.StateLeader {
 		c.rejectQueued(ErrNotLeader, eff)
 		c.deposedTick = c.ticks
 		c.failPendingTick = c.ticks
@@ -101,7 +101,7 @@ func (c *core) handleSoftState(soft raft.SoftState, prevTerm uint64, eff *effect
 			c.failPendingTick += uint64(c.cfg.ElectionTicks)
 		}
 	}
-	if isLeader && !wasLeader {
+	if isLeader {
 		c.counters.ElectionsWon++
 		c.problem = ""
 		c.lastProposalTick = c.ticks
@@ -126,8 +126,8 @@ func (c *core) handleSoftState(soft raft.SoftState, prevTerm uint64, eff *effect
 	}
 
 	c.maybeFinishTransfer()
-	if !isLeader && c.change != nil && !c.change.isProposed() {
-		c.abandonChange(ErrNotLeader, errChangeUnknown)
+	if c.change != nil && !c.change.isProposed() {
+		c.abandonChange(ErrNotLeader, errChangeUnknown) // only a leader starts a change, so this was one
 	}
 	c.advanceChange()
 }

@@ -163,8 +163,8 @@ func (c *core) hasLostVote() bool {
 
 // transferBeforeStop tries to transfer leadership away from this node, if it is the leader.
 func (r *Replica) transferBeforeStop(ctx context.Context) {
-	status, err := r.Status(ctx)
-	if err != nil || status.Role != raft.StateLeader {
+	status, _ := r.Status(ctx) // reports a follower if it fails
+	if status.Role != raft.StateLeader {
 		return
 	}
 	candidates := status.Successors
