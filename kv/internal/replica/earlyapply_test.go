@@ -2,6 +2,7 @@ package replica
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -325,4 +326,34 @@ func TestLeaderThatAppliesEarlyStillHandsOver(t *testing.T) {
 			assert.Len(t, load.run(t), 1, "leader changes")
 		})
 	}
+}
+
+// Only a leader has clients that gain from an early append. A follower's reads would run ahead of its disk,
+// and the argument for safety does not cover it.
+func TestFollowerDoesNotApplyEarly(t *testing.T) {
+	env, leader := earlyCluster(t)
+	follower := env.nodes[1]
+	before := follower.store.State()
+	leader.propose(1)
+	env.runWithoutDisks(follower.id)
+	env.now = env.now.Add(2 * commitDelay)
+	env.runWithoutDisks(follower.id)
+	require.Len(t, env.acked, 1)
+	require.Equal(t, leader.core.committed, follower.core.committed)
+
+	assert.Equal(t, before, follower.store.State(), "the store while the WAL is stalled")
+	assert.Zero(t, follower.core.counters.EarlyRetentionReached, "no limit has made the follower wait")
+	follower.runUntilIdle()
+	assert.Equal(t, leader.store.State(), follower.store.State(), "the store once the WAL has the entry")
+}
+
+// The leader's own progress lags like that of a slow follower, but it has no appends in the transport.
+func TestPressureDoesNotAbandonALeaderWhoseWALIsBehind(t *testing.T) {
+	env, leader := earlyCluster(t)
+	for range 3 * env.electionTicks {
+		leader.propose(1)
+		leader.core.Tick()
+		env.runWithoutDisks(1)
+	}
+	assert.Empty(t, leader.abandon(math.MaxInt64).Peers)
 }
