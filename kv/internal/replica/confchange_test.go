@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"go.etcd.io/raft/v3/raftpb"
 
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
@@ -58,4 +59,34 @@ func TestUnreachableLearnerIsNotPromoted(t *testing.T) {
 	})
 	env.settle()
 	require.Equal(t, []uint64{1, 2, 3}, c.membership.GetVoters())
+}
+
+func TestAnyNodeButTheLastVoterCanBeRemoved(t *testing.T) {
+	m := &kvv1.Membership{Voters: []uint64{1}, Learners: []uint64{2}, Nodes: []*kvv1.Member{{Id: 1}, {Id: 2}}}
+	_, err := RemoveNode(1)(m)
+	require.ErrorIs(t, err, ErrRejected)
+	_, err = RemoveNode(2)(m)
+	assert.NoError(t, err)
+}
+
+// The quorum needs an outgoing voter until the joint configuration ends.
+func TestChangeOfVotersIsIncompleteWhileItIsJoint(t *testing.T) {
+	old := &kvv1.Membership{Voters: []uint64{1, 2}, Nodes: []*kvv1.Member{{Id: 1}, {Id: 2}}}
+	joint := nextMembership(old, &raftpb.ConfState{Voters: []uint64{1}, VotersOutgoing: []uint64{1, 2}}, nil)
+	assert.NotNil(t, joint.Member(2), "the record with the addresses of the outgoing voter")
+
+	request, err := SetVoters([]uint64{1}, false)(joint)
+	require.NoError(t, err)
+	assert.NotNil(t, request, "nil would mean that the voters have been replaced")
+}
+
+// Only a node that is promoted has to catch up.
+func TestUnreachableVoterCanBeRemoved(t *testing.T) {
+	env := formedCluster(t, 3)
+	env.commitWithout(env.nodes[2], 1)
+	env.partitioned = 3
+	var result changeResult
+	env.nodes[0].core.ChangeMembership(RemoveNode(3), result.done)
+	env.runWithoutTicks(nil)
+	assert.Equal(t, changeResult{calls: 1}, result)
 }

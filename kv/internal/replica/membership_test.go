@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"context"
 	"errors"
 	"testing"
 
@@ -106,4 +107,77 @@ func (env *testCluster) tickDropping(dropped raftpb.MessageType) {
 		}
 		env.deliver(0)
 	}
+}
+
+// The node has received entries, but has not applied the one that names its cluster.
+func TestJoiningNodeRejectsInit(t *testing.T) {
+	n := newTestCluster(t, 1, 10, 1).nodes[0]
+	require.NoError(t, n.log.Append(emptyEntries(1, 1), nil))
+	_, err := n.core.Init(0xc2, n.member())
+	assert.ErrorIs(t, err, ErrRejected)
+}
+
+// commitWithoutApplying delivers appends and their responses until the leader has committed its log.
+func (env *testCluster) commitWithoutApplying() {
+	env.nodes[0].advance()
+	env.deliverOnly(raftpb.MsgApp, raftpb.MsgAppResp)
+	require.Greater(env.t, env.nodes[0].core.confIndex, env.nodes[0].core.applied)
+}
+
+func TestChangeSucceedsOnlyOnceItIsApplied(t *testing.T) {
+	env := formedCluster(t, 3)
+	leader := env.nodes[0].core
+	var result changeResult
+	change := leader.ChangeMembership(AddLearner(env.addNode().member()), result.done)
+	env.commitWithoutApplying()
+	leader.Tick()
+	require.Zero(t, result.calls)
+	leader.CancelChange(change, context.Canceled)
+	assert.ErrorIs(t, result.err, ErrUnknownOutcome)
+}
+
+// The change waits for the removal of node 4, which an earlier caller has proposed, and is canceled.
+func TestOutcomeOfACanceledChangeThatWasNotProposed(t *testing.T) {
+	for name, tt := range map[string]struct {
+		change      ChangeFunc
+		wantUnknown bool
+	}{
+		"the removal does the same":       {change: RemoveNode(4), wantUnknown: true},
+		"the removal makes it impossible": {change: Promote(4)},
+	} {
+		env := formedCluster(t, 4)
+		leader := env.nodes[0].core
+		leader.CancelChange(leader.ChangeMembership(RemoveNode(4), new(changeResult).done), context.Canceled)
+		var result changeResult
+		change := leader.ChangeMembership(tt.change, result.done)
+		env.commitWithoutApplying()
+		leader.CancelChange(change, context.Canceled)
+		require.ErrorIs(t, result.err, context.Canceled, name)
+		assert.Equal(t, tt.wantUnknown, errors.Is(result.err, ErrUnknownOutcome), name)
+	}
+}
+
+// jointCluster returns a cluster of four nodes whose leader has applied the start of a change of voters. The
+// entry that ends it has been lost.
+func jointCluster(t *testing.T, voters ...uint64) *testCluster {
+	t.Helper()
+	env := formedCluster(t, 4)
+	leader := env.nodes[0]
+	change := leader.core.ChangeMembership(SetVoters(voters, true), new(changeResult).done)
+	leader.core.CancelChange(change, context.Canceled)
+	env.commitWithoutApplying()
+	leader.runUntilIdle()
+	env.inFlight = nil
+	require.True(t, isJoint(leader.core.membership))
+	return env
+}
+
+// Raft would replace each attempt with an empty entry.
+func TestChangeIsNotProposedDuringAJointConfiguration(t *testing.T) {
+	env := jointCluster(t, 1, 2)
+	leader := env.nodes[0]
+	before := leader.core.Status().LastIndex
+	leader.core.ChangeMembership(RemoveNode(4), new(changeResult).done)
+	env.tickDropping(raftpb.MsgApp)
+	assert.Equal(t, before, leader.core.Status().LastIndex)
 }
