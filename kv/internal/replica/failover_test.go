@@ -398,3 +398,79 @@ func TestLearnerForgetsACrashedLeader(t *testing.T) {
 	assert.Equal(t, raft.None, env.nodes[3].core.leader)
 	assert.Empty(t, env.inFlight)
 }
+
+func TestOnlyTheFirstSuspicionOfAFollowerCounts(t *testing.T) {
+	env := votingCluster(t, 3, 10, 1)
+	follower := env.nodes[1].core
+	follower.promisedUntil = follower.noVoteBefore
+	env.suspect(1, 2, 2)
+	assert.Zero(t, env.nodes[0].core.counters.LeadersSuspected, "on the leader")
+	assert.EqualValues(t, 1, follower.counters.LeadersSuspected)
+}
+
+// outvotedCluster returns three voters, of which nodes 2 and 3 have each received the other's pre-vote
+// request after a crash of node 1. The responses have been lost.
+func outvotedCluster(t *testing.T) *testCluster {
+	t.Helper()
+	env := votingCluster(t, 3, 10, 1)
+	env.partitioned = 1
+	env.suspect(2, 3)
+	for range len(env.inFlight) {
+		env.deliver(0)
+	}
+	env.nodes[2].runUntilIdle()
+	env.inFlight = nil
+	return env
+}
+
+func TestNodeThatFavorsAnotherDoesNotRetry(t *testing.T) {
+	env := outvotedCluster(t)
+	for range minRetryTicks {
+		env.nodes[2].core.Tick()
+		env.nodes[2].runUntilIdle()
+	}
+	assert.Empty(t, typesOf(env.inFlight))
+}
+
+func TestFailoverLetsNodesLearnTheCurrentTerm(t *testing.T) {
+	t.Run("from a rejection", func(t *testing.T) {
+		n := outvotedCluster(t).nodes[2]
+		term := n.core.term + 5
+		n.core.Step(&raftpb.Message{Type: raftpb.MsgPreVoteResp.Enum(), From: new(uint64(2)), Term: &term, Reject: new(true)})
+		n.runUntilIdle()
+		assert.Equal(t, term, n.core.term)
+	})
+	t.Run("by rejecting a request for an earlier one", func(t *testing.T) {
+		env := outvotedCluster(t)
+		n := env.nodes[2]
+		n.core.Step(&raftpb.Message{Type: raftpb.MsgPreVote.Enum(), From: new(uint64(1)), Term: new(n.core.term - 1)})
+		n.runUntilIdle()
+		assert.Equal(t, []raftpb.MessageType{raftpb.MsgPreVoteResp}, typesOf(env.inFlight))
+	})
+}
+
+func TestLatePreVoteRequestDoesNotAbortTheElection(t *testing.T) {
+	env := outvotedCluster(t)
+	n := env.nodes[1]
+	n.core.Step(&raftpb.Message{Type: raftpb.MsgPreVoteResp.Enum(), From: new(uint64(3)), Term: new(n.core.term + 1)})
+	n.runUntilIdle()
+	require.Equal(t, raft.StateCandidate, n.core.role)
+	n.core.Step(&raftpb.Message{Type: raftpb.MsgPreVote.Enum(), From: new(uint64(3)), Term: new(n.core.term + 1)})
+	n.runUntilIdle()
+	assert.Equal(t, raft.StateCandidate, n.core.role)
+}
+
+// The winner is deposed at once, and has no reason to suspect its successor.
+func TestFailoverEndsWithTheElection(t *testing.T) {
+	env := votingCluster(t, 3, 10, 1)
+	env.partitioned = 1
+	env.suspect(2, 3)
+	env.ticksUntilNewLeader()
+	n := env.nodes[1]
+	n.core.Step(&raftpb.Message{Type: raftpb.MsgAppResp.Enum(), From: new(uint64(3)), Term: new(n.core.term + 1)})
+	for range env.electionTicks - 1 {
+		n.core.Tick()
+		n.runUntilIdle()
+		require.Equal(t, raft.StateFollower, n.core.role)
+	}
+}

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"testing"
@@ -15,6 +16,7 @@ import (
 	"raftlab/internal/testutil"
 	"raftlab/kv"
 	"raftlab/kv/internal/storage"
+	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
 // stepDuration is how far the clock advances in each step of TestRandomCluster. It is long enough
@@ -446,4 +448,86 @@ func (env *leaseCluster) deliverOne() {
 		return
 	}
 	env.deliver(i)
+}
+
+// A learner never campaigns, so here only the leader's messages decide whether the node withholds its vote.
+func TestEachMessageOfTheLeaderWithholdsTheVote(t *testing.T) {
+	for name, tt := range map[string]struct {
+		kind         raftpb.MessageType
+		termsAgo     uint64
+		wantRejected uint64
+	}{
+		"heartbeat":                      {kind: raftpb.MsgHeartbeat, wantRejected: 2},
+		"append":                         {kind: raftpb.MsgApp, wantRejected: 2},
+		"snapshot":                       {kind: raftpb.MsgSnap, wantRejected: 2},
+		"heartbeat of an earlier leader": {kind: raftpb.MsgHeartbeat, termsAgo: 1},
+	} {
+		n := formedCluster(t, 4).nodes[3]
+		c := n.core
+		for range c.cfg.ElectionTicks {
+			c.Tick()
+		}
+		c.Step(&raftpb.Message{
+			Type: &tt.kind, From: new(uint64(1)), Term: new(c.term - tt.termsAgo), LogTerm: new(uint64(0)),
+			Snapshot: &raftpb.Snapshot{Metadata: MetadataOf(n.store.View())},
+		})
+		for _, request := range []raftpb.MessageType{raftpb.MsgPreVote, raftpb.MsgVote} {
+			c.Step(&raftpb.Message{Type: &request, From: new(uint64(2)), Term: new(c.term + 1)})
+		}
+		assert.Equal(t, tt.wantRejected, c.counters.VotesRejected, name)
+	}
+}
+
+// A transfer can make a node the leader while its promise from before a restart still stops its election timer.
+func TestPreviousPromiseDoesNotStopHeartbeats(t *testing.T) {
+	env := formedCluster(t, 3)
+	n := env.nodes[1]
+	n.core.cfg.PreviousLeasePromise = time.Second
+	n.restart()
+	env.settle()
+	env.nodes[0].core.TransferLeadership(n.id, 1, func(error) {})
+	env.runWithoutTicks(nil)
+	require.Equal(t, n.id, env.leader())
+	n.core.Tick()
+	n.advance()
+	assert.Contains(t, typesOf(env.inFlight), raftpb.MsgHeartbeat)
+}
+
+func TestLeaseLastsAsLongAsItsBestPromise(t *testing.T) {
+	const promise = 50 * time.Millisecond
+	c := &core{cfg: testConfig(1)}
+	c.lease.init(c.cfg, time.Time{})
+	c.membership = &kvv1.Membership{Voters: []uint64{1, 2, 3}}
+	respond := func(kind raftpb.MessageType, round uint64, stated time.Duration) {
+		c.lease.recordPromise(&raftpb.Message{
+			Type: &kind, From: new(uint64(2)), Term: new(uint64(7)),
+			Context: binary.LittleEndian.AppendUint64(nil, round), RejectHint: new(uint64(stated.Microseconds())),
+		})
+	}
+	start := time.Unix(1, 0)
+	renew := func() time.Duration {
+		c.renewLease(readRound{term: 7, start: start})
+		return c.lease.expiry.Sub(start)
+	}
+
+	respond(raftpb.MsgHeartbeatResp, 1, promise)
+	respond(raftpb.MsgHeartbeatResp, 2, 0)
+	assert.Equal(t, promise, renew(), "after a response that states no promise")
+	respond(raftpb.MsgHeartbeatResp, 3, promise/2)
+	assert.Equal(t, promise, renew(), "after a shorter promise")
+	respond(raftpb.MsgVote, 4, 2*promise)
+	assert.Equal(t, promise, renew(), "after another message with a context and a hint")
+}
+
+func TestStoppedLeaderServesNoLeaseRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, all := startReplicas(t, 1, nil)
+		formCluster(t, all)
+		_, _, err := leaseRead(all[0], "key")
+		require.NoError(t, err)
+		require.NoError(t, all[0].Stop(t.Context()))
+		require.True(t, all[0].canServeLeaseRead(), "the lease must outlast the replica")
+		_, _, err = leaseRead(all[0], "key")
+		assert.ErrorIs(t, err, ErrStopped)
+	})
 }

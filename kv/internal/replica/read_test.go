@@ -307,3 +307,126 @@ func TestLeaderNeedsBothQuorumsOfAJointConfiguration(t *testing.T) {
 	c.membership.VotersOutgoing = []uint64{1, 4, 5}
 	assert.True(t, c.hasLostQuorum())
 }
+
+// The outgoing voters confirm the read, although the leader is not the single incoming one.
+func TestReadWhileASingleVoterTakesOver(t *testing.T) {
+	env := jointCluster(t, 2)
+	read := new(readResult)
+	env.nodes[0].core.Read(read, 0)
+	env.tickDropping(raftpb.MsgApp)
+	assert.Equal(t, readResult{calls: 1}, *read)
+}
+
+func TestMalformedReadContextIsIgnored(t *testing.T) {
+	n := formedCluster(t, 3).nodes[1]
+	read, _ := n.startRead()
+	n.core.Step(&raftpb.Message{
+		Type: raftpb.MsgReadIndexResp.Enum(), From: new(uint64(1)), Term: new(n.core.term),
+		Entries: []*raftpb.Entry{{Data: []byte{1}}},
+	})
+	n.runUntilIdle()
+	assert.Zero(t, read.calls)
+}
+
+func TestReadDoesNotWaitForTheIndexOfAnother(t *testing.T) {
+	n := formedCluster(t, 3).nodes[1]
+	reads := []*readResult{{}, {}, {}}
+	for i, ahead := range []uint64{1, 0, 2} {
+		n.core.reads.waitForIndex(n.core.applied+ahead, []pendingRead{{waiter: reads[i]}}, 0)
+	}
+	n.advance()
+	assert.Equal(t, []*readResult{{}, {calls: 1}, {}}, reads)
+}
+
+// A follower hears only from the leader, which in turn counts itself toward the quorum.
+func TestReadsDoNotFailFastWhileThereIsAQuorum(t *testing.T) {
+	env := votingCluster(t, 4, 10, 1)
+	env.partitioned = 4
+	for range 3 {
+		env.settle()
+	}
+	for _, n := range env.nodes[:2] {
+		read := &readResult{failsFast: true}
+		n.core.Read(read, 0)
+		env.settle()
+		assert.Equal(t, readResult{calls: 1, failsFast: true}, *read, "node %d", n.id)
+	}
+}
+
+// The node's WAL has recently stalled, and a confirmed read waits for the store.
+func TestWhichReadsFailEarlyAfterAStall(t *testing.T) {
+	for name, tt := range map[string]struct {
+		node   int
+		isSlow bool   // whether the current write of the WAL has taken more than a tick
+		ahead  uint64 // by how much the read index exceeds the applied one
+		want   readResult
+	}{
+		"on a follower that stalls again": {node: 2, isSlow: true, ahead: 1, want: readResult{calls: 1, err: ErrBehind}},
+		"not if the store has caught up":  {node: 2, isSlow: true, want: readResult{calls: 1}},
+		"not if the WAL has recovered":    {node: 2, ahead: 1},
+		"not on the leader":               {node: 1, isSlow: true, ahead: 1},
+	} {
+		n := formedCluster(t, 3).nodes[tt.node-1]
+		c := n.core
+		c.reads.lastWALStall = c.now
+		if tt.isSlow {
+			c.appendMonitor.start(c.applied+1, c.now.Add(-2*c.cfg.Tick))
+		}
+		read := new(readResult)
+		c.reads.waitForIndex(c.applied+tt.ahead, []pendingRead{{waiter: read}}, 0)
+		c.Tick()
+		n.advance()
+		assert.Equal(t, tt.want, *read, name)
+	}
+}
+
+// Each case ends with the start of a round for a second read. Only one round may be in flight.
+func TestRoundLimitCountsOnlyTheRoundsThatItDelays(t *testing.T) {
+	const long = 5 * time.Millisecond
+	read := func(n *testNode) {
+		n.core.Read(new(readResult), 0)
+		n.runUntilIdle()
+	}
+	confirmAfter := func(n *testNode, wait time.Duration) {
+		n.env.now = n.env.now.Add(wait)
+		n.env.deliverAll()
+	}
+	for name, tt := range map[string]struct {
+		run  func(*testNode)
+		want uint64
+	}{
+		"a read that waits for a slow round": {want: 1, run: func(n *testNode) {
+			read(n)
+			read(n)
+			confirmAfter(n, long)
+		}},
+		"one that waits for a fast round": {run: func(n *testNode) {
+			read(n)
+			read(n)
+			confirmAfter(n, time.Microsecond)
+		}},
+		"one that arrives as the round becomes overdue": {run: func(n *testNode) {
+			read(n)
+			n.env.now = n.env.now.Add(long)
+			for range n.core.reads.retryAfterTicks {
+				n.core.Tick()
+			}
+			read(n)
+		}},
+		"one that waits for a leader": {run: func(n *testNode) {
+			read(n)
+			confirmAfter(n, long)
+			n.suspectCrash(1)
+			read(n)
+			require.EqualValues(t, 1, n.core.counters.ReadRounds, "Raft would drop the request")
+			n.core.Step(heartbeatTo(n, 1, n.core.term))
+			n.runUntilIdle()
+		}},
+	} {
+		n := formedCluster(t, 3).nodes[1]
+		n.setInflightReadRounds(1)
+		tt.run(n)
+		require.EqualValues(t, 2, n.core.counters.ReadRounds, name)
+		assert.Equal(t, tt.want, n.core.counters.InflightReadRoundsReached, name)
+	}
+}
