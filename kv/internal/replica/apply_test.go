@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"go.etcd.io/raft/v3/raftpb"
 
 	"raftlab/kv"
 )
@@ -48,4 +49,13 @@ func TestSmallEntryWaitsForTheApplyGoroutine(t *testing.T) {
 		require.NoError(t, err)
 		assert.Equal(t, "small", value)
 	})
+}
+
+// Raft would stand still while a large entry is applied on the fast path.
+func TestOnlySmallEntriesAreAppliedInline(t *testing.T) {
+	r, _ := idleReplica(t)
+	for size, want := range map[int]bool{100: true, maxInlineApplyBytes: false} {
+		task := &applyTask{entries: []*raftpb.Entry{{Index: new(uint64(1)), Data: make([]byte, size)}}}
+		assert.Equal(t, want, r.canApplyInline([]*applyTask{task}), "%d bytes", size)
+	}
 }

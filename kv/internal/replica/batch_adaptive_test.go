@@ -166,3 +166,34 @@ func TestBatcherSeesTheNetworkBehindAnyDisk(t *testing.T) {
 		})
 	}
 }
+
+func TestAdaptiveBatchingDoesNotHoldAFullBatch(t *testing.T) {
+	b := &adaptiveBatcher{cfg: Batching{MaxCount: 2, MaxBytes: 1 << 20}, isHolding: true}
+	for queued, want := range map[int]int{1: 0, 2: 2} {
+		n, _ := b.next(batchState{queue: make([]Write, queued), inFlight: 1, fsync: 10 * time.Millisecond})
+		assert.Equal(t, want, n, "writes proposed of %d", queued)
+	}
+}
+
+// Two groups of clients take turns, and return as soon as they have their responses. A few such writes may be
+// a coincidence.
+func TestAdaptiveBatchingWaitsForACompleteSample(t *testing.T) {
+	const fsync = 10 * time.Millisecond
+	for name, tt := range map[string]struct {
+		groupSize, fsyncs int
+		wantHolding       bool
+	}{
+		"complete":       {groupSize: 4, fsyncs: 12, wantHolding: true},
+		"too few writes": {groupSize: 2, fsyncs: 12},
+		"too few fsyncs": {groupSize: 50, fsyncs: 4},
+	} {
+		var b adaptiveBatcher
+		s := batchState{fsync: fsync, inFlight: tt.groupSize}
+		for range tt.fsyncs {
+			s.now += fsync
+			b.committed(s, committedEntry{writes: tt.groupSize})
+			b.arrived(s, tt.groupSize)
+		}
+		assert.Equal(t, tt.wantHolding, b.isHolding, name)
+	}
+}

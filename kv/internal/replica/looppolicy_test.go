@@ -1,7 +1,9 @@
 package replica
 
 import (
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -108,6 +110,15 @@ func TestBacklogIsBounded(t *testing.T) {
 		assert.Len(t, n.core.loop.backlog, maxBacklog)
 		assert.Empty(t, env.inFlight, "responses")
 
+		for _, m := range []*raftpb.Message{
+			messageFromPeer(raftpb.MsgReadIndexResp, 0, &raftpb.Entry{}),
+			messageFromPeer(raftpb.MsgApp, 0),
+			messageFromPeer(raftpb.MsgApp, 0, emptyEntries(1, 1)...),
+		} {
+			n.core.Step(m)
+		}
+		assert.Len(t, n.core.loop.backlog, maxBacklog+1, "only an append with entries may exceed the bound")
+
 		n.core.Step(heartbeatTo(n, 3, n.core.term+1))
 		n.advance()
 		assert.Empty(t, n.core.loop.backlog, "after an election")
@@ -178,4 +189,121 @@ func TestStalledFollowerFailsItsReads(t *testing.T) {
 		assert.ErrorIs(t, eff.completedReads[0].err, ErrBehind)
 		assert.False(t, n.core.Advance(n.core.now, &eff), "whether the loop has more to do")
 	})
+}
+
+func TestOnlyANewLeaderInterruptsTheWait(t *testing.T) {
+	forWaitingLoops(t, func(t *testing.T, env *testCluster) {
+		n := env.waitingFollower()
+		n.core.Step(heartbeatTo(n, 1, n.core.term))
+		n.core.Step(&raftpb.Message{Type: raftpb.MsgPreVote.Enum(), From: new(uint64(3)), Term: new(n.core.term + 1)})
+		n.advance()
+		assert.Len(t, n.core.loop.backlog, 2)
+	})
+}
+
+func TestIdleLoopKeepsAllMessagesOfANewLeader(t *testing.T) {
+	forWaitingLoops(t, func(t *testing.T, env *testCluster) {
+		n := env.nodes[1]
+		n.core.Step(heartbeatTo(n, 3, n.core.term+1))
+		n.core.Step(heartbeatTo(n, 3, n.core.term+1))
+		n.runUntilIdle()
+		assert.Len(t, env.inFlight, 2, "responses")
+	})
+}
+
+// installingFollower returns node 2 while its WAL saves a snapshot.
+func installingFollower(t *testing.T, loop string) *testNode {
+	t.Helper()
+	env := clusterWithLoop(t, loop)
+	n := env.nodes[1]
+	env.commitWithout(n, 3)
+	view := env.nodes[0].store.View()
+	n.core.StepSnapshot(&raftpb.Message{
+		Type: raftpb.MsgSnap.Enum(), From: new(uint64(1)), Term: new(n.core.term),
+		Snapshot: &raftpb.Snapshot{Metadata: MetadataOf(view)},
+	}, view)
+	n.advance()
+	return n
+}
+
+func TestLoopWaitsForASnapshot(t *testing.T) {
+	n := installingFollower(t, "blocking")
+	assert.True(t, n.core.Status().LoopWaiting)
+	n.runUntilIdle()
+	assert.False(t, n.core.Status().LoopWaiting)
+}
+
+func TestWritesDuringAnFsyncShareAProposal(t *testing.T) {
+	forWaitingLoops(t, func(t *testing.T, env *testCluster) {
+		leader := env.nodes[0]
+		for range 4 {
+			leader.propose(1)
+			leader.advance()
+		}
+		leader.runUntilIdle()
+		assert.EqualValues(t, 2, leader.core.counters.Proposals)
+	})
+}
+
+// A write of two chunks and three small writes are all queued at once. In the result, C stands for an entry
+// with a chunk, and s for one with a small write.
+func TestOrderOfChunksAndSmallWrites(t *testing.T) {
+	for loop, want := range map[string]string{"async": "sssCC", "serial": "CsCss"} {
+		c := newPacedCluster(t)
+		leader := c.first
+		leader.core.cfg.Loop = LookupLoop(loop)
+		leader.setBatching(Batching{Strategy: noBatching.Name})
+		writes := []Write{newPut("large", make([]byte, 3*testChunkSize/2), make(chanWaiter, 1))}
+		for range 3 {
+			writes = append(writes, newPut("small", nil, make(chanWaiter, 1)))
+		}
+		leader.core.Enqueue(writes, leader.time())
+		leader.runUntilIdle()
+		var order strings.Builder
+		for _, p := range leader.core.pending {
+			order.WriteString(map[bool]string{true: "C", false: "s"}[p.chunk.size > 0])
+		}
+		assert.Equal(t, want, order.String(), loop)
+	}
+}
+
+// The confirmation of a round that only renews the lease is a Ready without any effects.
+func TestSerialLoopProposesAfterAnEmptyReady(t *testing.T) {
+	env := clusterWithLoop(t, "serial")
+	leader := env.nodes[0]
+	leader.core.lease.requested = true
+	leader.runUntilIdle()
+	isResponse := func(m *raftpb.Message) bool { return m.GetType() == raftpb.MsgHeartbeatResp }
+	require.True(t, env.runWithoutTicks(isResponse))
+	leader.propose(1)
+	env.deliver(0)
+	assert.Zero(t, leader.core.Status().QueuedCommands)
+}
+
+func TestWaitingLoopHoldsReads(t *testing.T) {
+	for name, tt := range map[string]struct {
+		node  int
+		fsync time.Duration
+	}{
+		"a follower, during an ordinary fsync": {node: 2, fsync: time.Millisecond},
+		"the leader, even during a stall":      {node: 1, fsync: 2 * minStallLimit},
+	} {
+		t.Run(name, func(t *testing.T) {
+			env := clusterWithLoop(t, "blocking")
+			n := env.nodes[tt.node-1]
+			if n.core.role == raft.StateLeader {
+				n.propose(1)
+				n.advance()
+			} else {
+				env.waitingFollower()
+			}
+			read := new(readResult)
+			n.core.Read(read, 0)
+			for end := env.now.Add(tt.fsync); env.now.Before(end); env.now = env.now.Add(n.core.cfg.Tick) {
+				n.advance()
+			}
+			assert.Zero(t, read.calls)
+			assert.Zero(t, n.core.counters.ReadRounds, "a round that cannot be sent would only become overdue")
+		})
+	}
 }

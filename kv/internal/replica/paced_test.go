@@ -207,8 +207,38 @@ func TestWindowIgnoresChunksOfAnEarlierTerm(t *testing.T) {
 	assert.Equal(t, newChunkWindow(testChunkSize), leader.pacer.window)
 }
 
+func TestWriteThatIsCanceledBeforeItsFirstChunkLeavesNoEntry(t *testing.T) {
+	c := newPacedCluster(t)
+	w := newPut("large", make([]byte, 5*testChunkSize), make(chanWaiter, 1))
+	w.Canceled = new(atomic.Bool)
+	w.Canceled.Store(true)
+	c.first.core.Enqueue([]Write{w}, c.first.time())
+	c.first.advance()
+	assert.Zero(t, c.first.core.counters.Entries)
+}
+
+// Small writes commit sooner than chunks, which would then seem to have waited in a queue.
+func TestWindowIgnoresSmallWrites(t *testing.T) {
+	c := newPacedCluster(t)
+	c.put("small", 0, 0)
+	c.settle()
+	require.Equal(t, []string{"small"}, c.applied)
+	assert.Zero(t, c.first.core.pacer.window.baseLatency())
+}
+
+func TestOnlyTheOldestWritesCompeteForAChunk(t *testing.T) {
+	p := pacer{turn: 1}
+	for i := range 2 * maxSharingWrites {
+		p.writes = append(p.writes, &pacedWrite{Write: Write{size: 1000 - i}})
+	}
+	assert.Same(t, p.writes[maxSharingWrites-1], p.next())
+}
+
 func TestChunkPosition(t *testing.T) {
 	const limit = 7
+	_, total := ChunkPosition(kv.Chunk{ID: 1}, limit)
+	assert.Zero(t, total, "the entry that aborts a write")
+
 	for size := limit + 1; size < 100; size++ {
 		var chunks []kv.Chunk
 		for offset := 0; offset < size; {

@@ -185,3 +185,18 @@ func TestProbeIsSentAgainOnlyIfItWasLost(t *testing.T) {
 		assert.Equal(t, want, countCopies(*held), "lost: %t", isLost)
 	}
 }
+
+// Raft counts on the arrival of a pipelined append, and the counter suggests a larger chunk-size.
+func TestWhichAppendsAreNotTruncated(t *testing.T) {
+	c := formedCluster(t, 3).nodes[0].core
+	c.cfg.AppendCount = 1
+	c.ReportUnreachable(3)
+
+	pipelined := &raftpb.Message{To: new(uint64(2)), Entries: emptyEntries(1, 2)}
+	c.truncateProbe(pipelined)
+	assert.Len(t, pipelined.Entries, 2)
+
+	before := c.counters.ProbesTruncated
+	c.truncateProbe(&raftpb.Message{To: new(uint64(3)), Entries: []*raftpb.Entry{{Data: make([]byte, 1000)}}})
+	assert.Equal(t, before, c.counters.ProbesTruncated, "after a probe with one large entry")
+}

@@ -272,6 +272,9 @@ func TestFullMemory(t *testing.T) {
 		}
 		assert.ErrorIs(t, err, c.wantErr, "kind %d with %d steps", c.command.Kind, len(c.command.Steps))
 	}
+	w := make(chanWaiter, 2)
+	err = all[0].Submit([]Write{{Command: steps[1], Waiter: w}, {Command: steps[0], Waiter: w}})
+	assert.ErrorIs(t, err, ErrFull, "a put that is submitted together with a delete")
 	for _, r := range all {
 		got, err := read(r, "key")
 		assert.NoError(t, err, "node %d", r.cfg.ID)
@@ -321,6 +324,15 @@ func TestAdmissionLimits(t *testing.T) {
 	// A single request may exceed the limit if nothing else is in flight.
 	_, err = put(r, "key", string(make([]byte, 2000)))
 	assert.NoError(t, err, "a single command above admission-bytes")
+	results := make(chanWaiter, 3)
+	require.NoError(t, r.Submit(slices.Repeat([]Write{newPut("key", nil, results)}, 3)), "a request above AdmissionOps")
+	for range 3 {
+		require.NoError(t, (<-results).err)
+	}
+	r.admittedBytes.Add(1000)
+	_, err = put(r, "key", "v")
+	assert.ErrorIs(t, err, ErrOverloaded, "a write above admission-bytes")
+	r.admittedBytes.Add(-1000)
 	r.admittedOps.Add(2)
 	_, err = put(r, "key", "v")
 	assert.ErrorIs(t, err, ErrOverloaded, "a write above AdmissionOps")

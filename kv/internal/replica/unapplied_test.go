@@ -54,3 +54,13 @@ func TestRecoveredLogIsUnappliedAndDelaysSnapshots(t *testing.T) {
 	assert.Zero(t, r.UnappliedBytes())
 	assert.True(t, r.SaveSnapshot())
 }
+
+// unreadableLog has entries that it cannot return.
+type unreadableLog struct{ sizedLog }
+
+func (unreadableLog) Entries(_, _, _ uint64) ([]*raftpb.Entry, error) { return nil, assert.AnError }
+
+func TestUnreadableLogEndsTheRecovery(t *testing.T) {
+	_, err := new(unappliedLog).addRecovered(unreadableLog{sizedLog{sizes: []int{1}}}, 0)
+	assert.ErrorIs(t, err, assert.AnError)
+}

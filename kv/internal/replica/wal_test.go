@@ -553,3 +553,20 @@ func TestStaleLogIsNotTrustedWhileASnapshotIsWritten(t *testing.T) {
 	env.settle()
 	assert.False(t, former.core.isLogStale())
 }
+
+// After a failed write or snapshot, a later append would leave a gap in the WAL. An empty write only costs time.
+func TestWALIsNotWrittenInVain(t *testing.T) {
+	for name, prepare := range map[string]func(*Replica){
+		"without appends": func(*Replica) {},
+		"after a fatal error": func(r *Replica) {
+			require.NoError(t, r.startAppend(&raftpb.Message{Entries: emptyEntries(1, 1)}, nil))
+			r.fail(assert.AnError)
+		},
+	} {
+		r, _ := idleReplica(t)
+		r.cfg.WAL = nopWAL{} // panics if it is called
+		prepare(r)
+		r.walQueue.close()
+		assert.NotPanics(t, r.runWAL, name)
+	}
+}
