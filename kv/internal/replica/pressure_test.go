@@ -89,3 +89,38 @@ func TestEffectsDoNotKeepSentMessages(t *testing.T) {
 	eff.reset()
 	assert.Nil(t, messages[0])
 }
+
+func TestPressureReleasesASnapshotThatNoFollowerReceives(t *testing.T) {
+	c := newSlowCluster(t, 3, 3)
+	leader := c.lead.core
+	c.startTransfers()
+	c.run(1, 1)
+	leader.compactNow() // takes a newer snapshot than the one that node 3 receives
+	c.run(1, 1)
+	assert.True(t, leader.ReleaseUnneededLog())
+	assert.Nil(t, leader.snapshots.view)
+}
+
+// The store is ahead of the log, which the snapshot is about to replace.
+func TestPressureSparesAStaleLog(t *testing.T) {
+	n := installingFollower(t, "async")
+	n.apply()
+	assert.False(t, n.core.ReleaseUnneededLog())
+}
+
+func TestPressureReleasesTheLogOfAFollower(t *testing.T) {
+	env := formedCluster(t, 3)
+	assert.Equal(t, Abandoned{Released: true}, env.nodes[1].abandon(0))
+}
+
+// A new node needs a snapshot anyway, so no advice about limits would help it.
+func TestCompactionIsNotBlamedForTheFirstSnapshot(t *testing.T) {
+	env := formedCluster(t, 3)
+	leader := env.nodes[0]
+	require.True(t, leader.core.ReleaseUnneededLog())
+	env.partitioned = 4
+	leader.core.ChangeMembership(AddLearner(env.addNode().member()), new(changeResult).done)
+	env.runWithoutTicks(nil)
+	require.True(t, leader.abandon(0).Released)
+	assert.Empty(t, leader.core.compactedPast)
+}

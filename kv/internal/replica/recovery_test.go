@@ -135,9 +135,27 @@ func TestPressureCancelsTheAppendsOfASlowFollower(t *testing.T) {
 	c.run(3*c.electionTicks, 1)
 	c.lead.core.lastContact[3] = c.lead.core.ticks // its heartbeats have their own lane
 	c.run(1, 1)
-	assert.Equal(t, []uint64{3}, c.lead.abandon(math.MaxInt64).Peers)
+	want := Abandoned{Released: true, Peers: []uint64{3}}
+	assert.Equal(t, want, c.lead.abandon(math.MaxInt64))
 	assert.Equal(t, c.lead.core.applied, c.lead.compactedIndex())
+	assert.Equal(t, want, c.lead.abandon(math.MaxInt64), "with nothing but the appends left to release")
+	assert.Empty(t, c.lead.core.recoveries.backoffs, "the follower's first snapshot must not be postponed")
 
 	c.lead.core.ReportUnreachable(3) // as the transport does
 	assert.Zero(t, c.lead.abandon(0))
+}
+
+func TestExpiredBackoffDoesNotFailTheNextTransfer(t *testing.T) {
+	c := newSlowCluster(t, 3, 3)
+	c.startTransfers()
+	c.abandonTransfers()
+	snapshots := 0
+	c.lead.cfg.Send = func(messages []*raftpb.Message) {
+		if slices.Contains(typesOf(messages), raftpb.MsgSnap) {
+			snapshots++
+		}
+		c.lead.send(messages)
+	}
+	c.run(5*c.electionTicks, 0)
+	assert.Equal(t, 1, snapshots)
 }

@@ -252,3 +252,37 @@ func TestFormerLeaderConfirmsNothingDuringASnapshot(t *testing.T) {
 		assert.False(t, found)
 	})
 }
+
+func TestNextSnapshotWaitsForEachStageOfThePreviousOne(t *testing.T) {
+	cfg := testConfig(1)
+	cfg.Send = func([]*raftpb.Message) {}
+	r := newManualReplica(t, cfg, storage.NewMemory(), kv.NewStore(), time.Now)
+	r.cfg.WAL = newTestWAL(t)
+	next, _ := snapshotBytes(t, 20, "b")
+	acceptNext := func() error {
+		r.maybeFinishIncoming()
+		r.wg.Wait()
+		_, err := r.AcceptSnapshot(next)
+		return err
+	}
+
+	m, data := snapshotBytes(t, 10, "a")
+	sink, err := r.AcceptSnapshot(m)
+	require.NoError(t, err)
+	_, err = sink.Write(data)
+	require.NoError(t, err)
+	require.NoError(t, sink.Commit(m))
+	require.ErrorIs(t, acceptNext(), errStillInstalling, "before Raft has seen it")
+
+	work, _ := r.inbox.dequeueAll()
+	r.dispatch(work)
+	require.ErrorIs(t, acceptNext(), errStillInstalling, "before Raft has chosen it")
+
+	r.advance()
+	r.append()
+	require.ErrorIs(t, acceptNext(), errStillInstalling, "before the store has it")
+
+	r.apply()
+	r.advance()
+	assert.NoError(t, acceptNext())
+}

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/internal/testutil"
 	"raftlab/kv"
 	"raftlab/kv/internal/storage"
 	"raftlab/kv/internal/storage/storagetest"
@@ -147,5 +148,79 @@ func TestRecoveredWALCountsTowardTheThreshold(t *testing.T) {
 		r, err := New(cfg, log, store)
 		require.NoError(t, err)
 		assert.True(t, r.isSnapshotDue())
+	})
+}
+
+// lowDisk is a WAL on a disk that is low on space.
+type lowDisk struct {
+	WAL
+	reclaimable int64
+	isFull      bool
+}
+
+func (d lowDisk) Reclaimable(uint64) (bytes int64, isLow bool) { return d.reclaimable, true }
+func (d lowDisk) HasRoomForSnapshot(int64) bool                { return !d.isFull }
+
+// replicaWithUnsavedEntry returns a replica without goroutines, whose store of 1 kB has applied one entry
+// since its last snapshot.
+func replicaWithUnsavedEntry(t *testing.T, wal WAL) *Replica {
+	t.Helper()
+	r, _ := idleReplica(t)
+	put := newPut("key", make([]byte, 1000), nil)
+	_, err := r.store.Apply(1, 1, kv.AppendCommand(kv.AppendHeader(nil, 0), &put.Command), nil)
+	require.NoError(t, err)
+	r.saved.size.Store(r.store.Size())
+	r.applied.Store(1)
+	r.cfg.WAL = wal
+	r.cfg.SnapshotThreshold = 1 << 30
+	return r
+}
+
+func TestSnapshotOnADiskThatIsLowOnSpace(t *testing.T) {
+	for name, tt := range map[string]struct {
+		reclaimable int64
+		wait        time.Duration
+		want        bool
+	}{
+		"a large gain at once":       {reclaimable: 500, want: true},
+		"a small gain after a while": {reclaimable: 10, wait: saveRetryInterval, want: true},
+		"not a small gain at once":   {reclaimable: 10},
+		"not without a gain":         {wait: time.Hour},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			r := replicaWithUnsavedEntry(t, lowDisk{reclaimable: tt.reclaimable})
+			time.Sleep(tt.wait)
+			r.maybeSaveSnapshot()
+			assert.Equal(t, tt.want, r.saved.inProgress.Load(), name)
+		})
+	}
+}
+
+// The snapshot that is being written takes the space that a second one would need.
+func TestSnapshotInProgressIsNotReportedAsPostponed(t *testing.T) {
+	r := replicaWithUnsavedEntry(t, lowDisk{reclaimable: 500, isFull: true})
+	var logged testutil.LogBuffer
+	r.cfg.Logger = logged.Logger()
+	require.True(t, r.SaveSnapshot())
+	r.maybeSaveSnapshot()
+	assert.Zero(t, logged.Count("postponed"))
+}
+
+func TestEachStateIsSavedOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newTestWAL(t)
+		resume := make(chan struct{})
+		d.onSnapshotSync = func() { <-resume }
+		r := startWithWAL(t, d, 1<<30, nil)
+		putKilobytes(t, r, 1)
+		require.True(t, r.SaveSnapshot())
+		synctest.Wait()
+		assert.True(t, r.HoldsSnapshot(), "during a save")
+		assert.False(t, r.SaveSnapshot(), "during a save")
+
+		close(resume)
+		synctest.Wait()
+		assert.False(t, r.HoldsSnapshot(), "after the save")
+		assert.False(t, r.SaveSnapshot(), "without new entries")
 	})
 }

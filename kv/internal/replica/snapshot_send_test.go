@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 )
 
@@ -127,4 +128,143 @@ func TestHardLimitGivesUpOnlyTheSlowestFollower(t *testing.T) {
 	}
 	assert.Equal(t, []uint64{4}, abandoned)
 	assert.Equal(t, transfers[5].index, c.lead.compactedIndex())
+}
+
+func TestWhenASnapshotIsReused(t *testing.T) {
+	for name, tt := range map[string]struct {
+		isOffered, isOutdated, isCompacted bool
+		wantErr                            error
+	}{
+		"for a second follower, if the store has not changed": {isOffered: true},
+		"for the first one, or none would start under load":   {isOutdated: true},
+		"not if the second would inherit a backlog": {
+			isOffered: true, isOutdated: true, wantErr: raft.ErrSnapshotTemporarilyUnavailable,
+		},
+		"not if the log no longer continues from it": {
+			isOutdated: true, isCompacted: true, wantErr: raft.ErrSnapshotTemporarilyUnavailable,
+		},
+	} {
+		n := bootstrappedCluster(t, 1).nodes[0]
+		n.core.compactNow()
+		n.runUntilIdle()
+		if tt.isOffered {
+			n.core.snapshots.startTransfer(&raftpb.Message{To: new(uint64(2))})
+		}
+		if tt.isOutdated {
+			n.propose(1)
+			n.runUntilIdle()
+		}
+		if tt.isCompacted {
+			n.core.compact(n.core.applied, problemLogCompacted)
+		}
+		_, err := n.core.snapshots.Snapshot()
+		assert.ErrorIs(t, err, tt.wantErr, name)
+	}
+}
+
+// The log retains the entries after the snapshot for as long as the transfer lasts.
+func TestWhenATransferEnds(t *testing.T) {
+	const window = 5 // in ticks
+	fail := func(c *slowCluster) { c.lead.core.snapshots.finishSending(3) }
+	for name, tt := range map[string]struct {
+		run     func(*slowCluster)
+		wantEnd bool
+	}{
+		"when the follower has been gone for the resume window": {wantEnd: true, run: func(c *slowCluster) {
+			c.partitioned = 3
+			fail(c)
+			c.run(window+1, 0)
+		}},
+		"when the follower has been removed": {wantEnd: true, run: func(c *slowCluster) {
+			c.lead.core.ChangeMembership(RemoveNode(3), new(changeResult).done)
+			fail(c)
+			c.run(window+1, 0)
+		}},
+		"not while the follower responds": {run: func(c *slowCluster) {
+			fail(c)
+			c.run(window+1, 0)
+		}},
+		"not while the transport is sending": {run: func(c *slowCluster) {
+			c.partitioned = 3
+			c.run(4*window, 0)
+		}},
+		"not just after a long attempt has failed": {run: func(c *slowCluster) {
+			c.partitioned = 3
+			c.run(4*window, 0)
+			fail(c)
+			c.run(1, 0)
+		}},
+		"not before the follower has caught up": {run: func(c *slowCluster) {
+			c.run(c.electionTicks, 1)
+			c.installSnapshot(3)
+		}},
+		"not while it lacks many of the latest entries": {run: func(c *slowCluster) {
+			c.run(c.electionTicks-int(c.lead.core.ticks)%c.electionTicks, 0) // until the applied index is sampled
+			c.lead.core.cfg.LogSize = 2000
+			c.run(1, 40)
+			c.installSnapshot(3)
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newSlowCluster(t, 3, 3)
+			c.startTransfers()
+			c.lead.core.cfg.SnapshotResumeWindow = window * c.lead.cfg.Tick
+			tt.run(c)
+			assert.Equal(t, tt.wantEnd, len(c.lead.core.snapshots.transfers) == 0)
+		})
+	}
+}
+
+// A leader that steps down may well be elected again, and its followers can then resume.
+func TestWhenTheTransportIsToldToAbandonASnapshot(t *testing.T) {
+	depose := func(c *slowCluster) { c.lead.core.Step(heartbeatTo(c.lead, 2, c.lead.core.term+1)) }
+	for name, tt := range map[string]struct {
+		run  func(*slowCluster)
+		want []uint64
+	}{
+		"when another node leads": {run: depose, want: []uint64{3}},
+		"not if it has stopped sending": {run: func(c *slowCluster) {
+			c.lead.core.ReportSnapshot(3, false)
+			depose(c)
+		}},
+		"not if the follower has it": {run: func(c *slowCluster) {
+			c.lead.core.Step(&raftpb.Message{
+				Type: raftpb.MsgAppResp.Enum(), From: new(uint64(3)), Term: new(c.lead.core.term), Index: new(c.lead.core.applied),
+			})
+			c.lead.core.cfg.LogSize = 1 // so that the transfer goes on
+			c.lead.propose(1)
+			c.lead.runUntilIdle()
+			c.lead.core.snapshots.updateTransfers()
+			depose(c)
+		}},
+		"not if the node is elected again": {run: func(c *slowCluster) {
+			c.lead.core.stepDown()
+			c.lead.runUntilIdle()
+			c.lead.core.Step(&raftpb.Message{
+				Type: raftpb.MsgTimeoutNow.Enum(), From: new(uint64(2)), Term: new(c.lead.core.term),
+			})
+			c.lead.advance()
+			c.deliverOnly(raftpb.MsgVote, raftpb.MsgVoteResp)
+			require.Equal(c.t, raft.StateLeader, c.lead.core.role)
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newSlowCluster(t, 3, 3)
+			c.startTransfers()
+			var abandoned []uint64
+			c.lead.cfg.AbandonSnapshot = func(to uint64) { abandoned = append(abandoned, to) }
+			tt.run(c)
+			c.lead.advance()
+			assert.Equal(t, tt.want, abandoned)
+		})
+	}
+}
+
+func TestSnapshotThatIsNotBeingSentIsNotHeld(t *testing.T) {
+	c := newSlowCluster(t, 3, 3)
+	c.startTransfers()
+	c.run(3, 1)
+	require.True(t, c.lead.HoldsSnapshot())
+	c.installSnapshot(3)
+	assert.False(t, c.lead.HoldsSnapshot())
 }
