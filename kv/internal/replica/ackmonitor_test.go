@@ -36,4 +36,28 @@ func TestAckMonitor(t *testing.T) {
 	send(4)
 	assert.Equal(t, 50*ms, ackAfter(10*ms, 2), "after a duplicate acknowledgment")
 	assert.Equal(t, 80*ms, ackAfter(30*ms, 4), "after an acknowledgment of two appends")
+
+	send(5)
+	a.recordResponse(&raftpb.Message{From: new(uint64(2)), Index: new(uint64(5)), Reject: new(true)})
+	assert.Equal(t, time.Minute, a.latency(2, now.Add(time.Minute)), "after a rejection")
+}
+
+// A follower that has acknowledged nothing in this term must not look like a fast successor.
+func TestOnlyAcknowledgmentsOfThisTermAreTimed(t *testing.T) {
+	for name, tt := range map[string]struct {
+		kind     raftpb.MessageType
+		termsAgo uint64
+	}{
+		"an acknowledgment from an earlier term": {kind: raftpb.MsgAppResp, termsAgo: 1},
+		"the vote request of a rival":            {kind: raftpb.MsgVote},
+	} {
+		leader := formedCluster(t, 3).nodes[0]
+		leader.propose(1)
+		leader.runUntilIdle()
+		last, _ := leader.log.LastIndex()
+		leader.core.Step(&raftpb.Message{
+			Type: &tt.kind, From: new(uint64(2)), Term: new(leader.core.term - tt.termsAgo), Index: &last,
+		})
+		assert.Equal(t, time.Minute, leader.core.ackMonitor.latency(2, leader.time().Add(time.Minute)), name)
+	}
 }

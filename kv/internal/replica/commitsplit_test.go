@@ -227,6 +227,22 @@ func TestStagesOfSequentialWrites(t *testing.T) {
 			}},
 			want: stageTimes{"queue": 10, "replication": 2},
 		},
+		"the leader's WAL is busy with something other than its disk": {
+			delays: delays{link: 2 * ms, disks: []int{30, 1, 1}, config: func(c *Config) {
+				c.DiskClock = func() time.Duration { return 0 }
+			}},
+			want: stageTimes{"replication": 30},
+		},
+		"a serial leader syncs before its followers do": {
+			delays: delays{link: 2 * ms, disks: []int{3, 10, 10}, config: func(c *Config) { c.Loop = LookupLoop("serial") }},
+			want:   stageTimes{"disk": 13, "replication": 4},
+		},
+		"followers state no wait to a loop that waits": {
+			delays: delays{link: 2 * ms, disks: []int{1, 10, 10}, tamper: stating(nil), config: func(c *Config) {
+				c.Loop = LookupLoop("blocking")
+			}},
+			want: stageTimes{"commit": 14},
+		},
 		"followers state no wait": {
 			delays: delays{link: 2 * ms, disks: []int{1, 10, 10}, tamper: stating(nil)},
 			want:   stageTimes{"commit": 14},
@@ -530,4 +546,24 @@ func TestHeldStoreLockCountsAsApply(t *testing.T) {
 	applies := func() metric.Snapshot { return r.Histograms().Apply.Snapshot().Sub(before) }
 	testutil.Eventually(t, "the writes are recorded", func() bool { return applies().Count() == writes })
 	assert.GreaterOrEqual(t, time.Duration(applies().Sum), writes*held)
+}
+
+// The newest entries have no index until the next Ready.
+func TestAcknowledgmentDecidesOnlyForItsEntries(t *testing.T) {
+	c := &core{}
+	for _, index := range []uint64{5, 6, 7, 0, 0, 0, 0} {
+		c.pending = append(c.pending, &pendingEntry{index: index})
+	}
+	assert.Equal(t, c.pending[1:2], c.pendingBetween(5, 6))
+}
+
+func TestEachWriteOfAnEntryHasItsOwnQueueTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startDelayedCluster(t, delays{disks: []int{0}, config: func(c *Config) {
+			c.Batching.Strategy = BatchLinger
+			c.Batching.Linger = 10 * time.Millisecond
+		}})
+		c.putAtIntervals(2, 4*time.Millisecond, "v")
+		assert.Equal(t, stageTimes{"queue": (10 + 6) / 2}, stagesOf(c.nodes[0].Histograms().Writes, 0))
+	})
 }

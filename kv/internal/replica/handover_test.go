@@ -180,7 +180,7 @@ func TestLeaderWithSlowerDiskHandsOver(t *testing.T) {
 		"10 ms slower":      {fsync: steadyDisks(11*ms, ms, ms), clients: 4, step: ms, duration: 5 * s},
 		"distant followers": {fsync: firstDiskStalls(2500*ms, 4*s), delay: 40 * ms, duration: 8 * s},
 		"transfer fails":    {fsync: steadyDisks(s, 0, 0), dropped: raftpb.MsgTimeoutNow, duration: 8 * s},
-	}, "frozen", "short stalls") {
+	}, "frozen", "short stalls", "transfer fails") {
 		t.Run(name, func(t *testing.T) { assert.Len(t, load.run(t), 1, "leader changes") })
 	}
 }
@@ -564,4 +564,71 @@ func TestFormerLeaderBoundsItsWaitForOutcomes(t *testing.T) {
 	}
 	assert.Empty(t, env.pendingWaiters)
 	assert.Equal(t, 1, env.unknown)
+}
+
+// A transfer failed during the first stall. Much later, a transfer is still cheaper than an election.
+func TestLaterHandoverStartsWithATransferAgain(t *testing.T) {
+	const ms, s = time.Millisecond, time.Second
+	var hasTriedAgain bool
+	diskLoad{
+		fsync:   stallingDisks(stall{node: 1, until: 2800 * ms}, stall{node: 1, from: 10 * s, until: time.Hour}),
+		dropped: raftpb.MsgTimeoutNow,
+		onStep: func(env *testCluster, at time.Duration) {
+			hasTriedAgain = hasTriedAgain || at > 10*s && env.nodes[0].core.transfer != nil
+		},
+		duration: 13 * s,
+	}.run(t)
+	assert.True(t, hasTriedAgain)
+}
+
+// The followers complete the first write, and then their disks freeze like the leader's.
+func TestFrozenLeaderProposesOneEntryToTestItsFollowers(t *testing.T) {
+	env := formedCluster(t, 3)
+	leader := env.nodes[0]
+	leader.propose(1)
+	env.runWithoutDisks(1)
+	queued := len(leader.appends)
+	for range 8 {
+		env.now = env.now.Add(leader.core.cfg.Tick)
+		leader.advance()
+		leader.core.Tick()
+		env.runWithoutDisks(1, 2, 3)
+	}
+	assert.Len(t, leader.appends, queued+1)
+}
+
+// Other messages use RejectHint too, and a vote request may arrive when a later leader is in charge.
+func TestOnlyTheElectionOfAHandoverMarksTheLeaderAsFailed(t *testing.T) {
+	for name, tt := range map[string]struct {
+		kind       raftpb.MessageType
+		termsAhead uint64
+		want       bool
+	}{
+		"vote request":            {kind: raftpb.MsgVote, termsAhead: 1, want: true},
+		"late vote request":       {kind: raftpb.MsgVote},
+		"heartbeat with a waiver": {kind: raftpb.MsgHeartbeat, termsAhead: 1},
+	} {
+		c := formedCluster(t, 3).nodes[2].core
+		c.Step(&raftpb.Message{
+			Type: &tt.kind, From: new(uint64(2)), Term: new(c.term + tt.termsAhead), RejectHint: new(uint64(isHandover)),
+			Context: campaignTransfer,
+		})
+		assert.Equal(t, tt.want, !c.handover.failedAt[1].IsZero(), name)
+	}
+}
+
+func TestOnlyTheElectionAfterAHandoverIsPartOfIt(t *testing.T) {
+	for name, tt := range map[string]struct {
+		receivedTerm, term uint64
+		want               bool
+	}{
+		"the next term": {receivedTerm: 5, term: 6, want: true},
+		"a later term":  {receivedTerm: 5, term: 7},
+		"no handover":   {term: 1},
+	} {
+		h := handover{receivedTerm: tt.receivedTerm}
+		request := &raftpb.Message{Term: &tt.term}
+		h.markVoteRequest(request)
+		assert.Equal(t, tt.want, request.GetRejectHint() == isHandover, name)
+	}
 }

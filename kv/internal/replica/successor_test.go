@@ -86,8 +86,16 @@ func TestRankCandidates(t *testing.T) {
 		{Progress: Progress{ID: 5, Match: 100}, isCaughtUp: true, hasFailed: true, ackLatency: ms},
 		{Progress: Progress{ID: 6, Match: 100}, isCaughtUp: true, ackLatency: 60 * ms},
 		{Progress: Progress{ID: 7, Match: 99, SilentTicks: 2}, isCaughtUp: true, ackLatency: 2 * ms},
+		{Progress: Progress{ID: 8, Match: 100}, isCaughtUp: true, hasFailed: true, ackLatency: ms / 2},
 	}
-	assert.Equal(t, []uint64{7, 6, 5, 4, 3, 2}, rankCandidates(candidates))
+	want := []uint64{7, 6, 8, 5, 4, 3, 2}
+	for i, better := range want {
+		for _, worse := range want[i+1:] {
+			a, b := candidates[better-2], candidates[worse-2]
+			assert.Equal(t, []uint64{better, worse}, rankCandidates([]candidate{a, b}))
+			assert.Equal(t, []uint64{better, worse}, rankCandidates([]candidate{b, a}))
+		}
+	}
 }
 
 func TestSuccessorsAreLiveVoters(t *testing.T) {
@@ -98,4 +106,16 @@ func TestSuccessorsAreLiveVoters(t *testing.T) {
 	}
 	assert.Equal(t, []uint64{3}, env.nodes[0].core.Status().Successors)
 	assert.Empty(t, env.nodes[2].core.Status().Successors)
+}
+
+// A node that has just started has had no time to find a peer silent.
+func TestNodeThatHasNeverRespondedIsNoSuccessor(t *testing.T) {
+	env := formedCluster(t, 3)
+	n := env.nodes[1]
+	n.core.compactNow()
+	n.restart()
+	env.partitioned = 3
+	env.nodes[0].core.TransferLeadership(n.id, 1, func(error) {})
+	env.runWithoutTicks(nil)
+	assert.Equal(t, []uint64{1}, n.core.Status().Successors)
 }
