@@ -185,6 +185,7 @@ func (o *outputs) stated() []statedResult {
 // checkAnswer checks that the rows, the advice and the pair of each result support each other.
 func (o *outputs) checkAnswer(t *testing.T) {
 	t.Helper()
+	nodesOf := func(id string) int { return param.Nodes.Of(o.report.Run.Variant(id).Config) }
 	for _, result := range o.results {
 		works := func(id string) bool { return o.report.Variant(id).Worked() }
 		if i := slices.IndexFunc(result.Variants(), works); i >= 0 {
@@ -192,14 +193,14 @@ func (o *outputs) checkAnswer(t *testing.T) {
 		}
 		for _, c := range result.Comparisons() {
 			assert.Equal(t, result.Baseline, c.Baseline)
-			if loser := c.Variant; c.Matters() && result.Kind != answer.Described && result.Kind != answer.TradeOff {
-				if c.Speedup() > 1 {
-					loser = c.Baseline
-				}
-				// With a noisy A/A control, a trade-off between guarantees is part of an inconclusive result.
-				if reason := result.Row(loser).Reason; reason == answer.ReasonTradeOff || reason == answer.ReasonNotComparable {
-					continue
-				}
+			loser := c.Variant
+			if c.Speedup() > 1 {
+				loser = c.Baseline
+			}
+			switch {
+			case nodesOf(c.Variant) != nodesOf(c.Baseline):
+				assert.False(t, result.Avoids(loser), "speed does not decide between guarantees: %+v", c)
+			case c.Matters() && result.Kind != answer.Described && result.Kind != answer.TradeOff:
 				assert.True(t, result.Avoids(loser) || len(c.Secondary()) > 0, "only a tail makes up for %+v", c)
 			}
 		}
