@@ -44,9 +44,14 @@ func TestSimulation(t *testing.T) {
 		lateReads += s.lateReads
 		crashesAheadOfWAL += s.crashesAheadOfWAL
 	})
-	if runs >= 100 { // scheduling varies, so only a soak is certain to reach these rare cases
-		assert.Positive(t, lateReads, "reads with late rounds across a change of leader")
-		assert.Positive(t, crashesAheadOfWAL, "power failures of a leader that had applied more than its WAL held")
+	// The schedules must reach the rare cases. On average, a run has three late reads, and one run in five
+	// has a crash ahead of the WAL. Scheduling varies, so the fixed seeds sometimes have no such crash.
+	if runs >= 6 { // make race runs seed 0 separately
+		assert.GreaterOrEqual(t, lateReads, runs, "reads with late rounds across a change of leader")
+	}
+	if runs >= 500 {
+		assert.GreaterOrEqual(t, crashesAheadOfWAL, runs/20,
+			"power failures of a leader that had applied more than its WAL held")
 	}
 }
 
