@@ -80,7 +80,7 @@ func checkWarm(v, other *Samples) *warning.Warning {
 	relative := stats.PairedRatio(v.speedups(), other.speedups(), level)
 	var w warning.Warning
 	switch {
-	case !relative.HasInterval(): // otherwise speedup has one too
+	case !relative.HasInterval(): // speedup has an interval whenever relative does
 		return nil
 	case speedup.Lo > 1+drift.Margin && relative.Lo > 1:
 		w = warning.Speedup.New("variant", v.NameInSentence(), "factor", fmt.Sprintf("%.1fx", speedup.Center))

@@ -89,8 +89,8 @@ func (c *core) handleOutgoing(m *raftpb.Message, eff *effects) {
 	eff.messages = append(eff.messages, m)
 }
 
-// handleSoftState handles a change of role or leader, so a node that was the leader no longer is.
-// prevTerm is the term before this Ready.
+// handleSoftState handles a change of role or leader. Raft reports a soft state only if it has changed,
+// so a node is never the leader both before and after the call. prevTerm is the term before this Ready.
 func (c *core) handleSoftState(soft raft.SoftState, prevTerm uint64, eff *effects) {
 	isLeader := soft.RaftState == raft.StateLeader
 	if c.role == raft.StateLeader {
@@ -126,8 +126,9 @@ func (c *core) handleSoftState(soft raft.SoftState, prevTerm uint64, eff *effect
 	}
 
 	c.maybeFinishTransfer()
+	// Only a leader has a change that it has not proposed yet, so this node has just lost its leadership.
 	if c.change != nil && !c.change.isProposed() {
-		c.abandonChange(ErrNotLeader, errChangeUnknown) // only a leader starts a change, so this was one
+		c.abandonChange(ErrNotLeader, errChangeUnknown)
 	}
 	c.advanceChange()
 }

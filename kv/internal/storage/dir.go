@@ -59,7 +59,8 @@ func listDir(fsys FS, dir string) (dirContents, error) {
 // parseFileNumber extracts the number from a file name. It reports false unless format reproduces
 // the name exactly.
 func parseFileNumber(name, prefix string, format func(uint64) string) (uint64, bool) {
-	n, _ := strconv.ParseUint(strings.TrimPrefix(name, prefix), 10, 64) // after an error, format(n) differs
+	// If the number is malformed, no value of n reproduces the name.
+	n, _ := strconv.ParseUint(strings.TrimPrefix(name, prefix), 10, 64)
 	return n, n > 0 && format(n) == name
 }
 

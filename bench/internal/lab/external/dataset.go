@@ -56,7 +56,7 @@ func possibleKeys(plan *load.Plan) *generator.WrittenKeys {
 	return written
 }
 
-// suits reports whether a trial with the given settings can use the keys instead of loading its own.
+// suits reports whether a trial of a variant can use the keys instead of loading its own.
 func (d *DataSet) suits(spec *variant.Spec) bool {
 	// The trial would mistake a delayed put for a lost write of its own.
 	isSettled := d.written.InDoubt.Len() == 0
