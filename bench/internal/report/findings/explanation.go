@@ -151,7 +151,7 @@ func curesTable(r *report.Report, result *answer.Result) doc.Table {
 		}
 	}
 	if len(t.Rows) == 1 { // otherwise it would only list what has nothing to do with the failure
-		t.Notes = describeOtherAttempts(r, result, nil)
+		t.Notes = describeOtherAttempts(r, result)
 	}
 	return t
 }
@@ -226,7 +226,7 @@ func changesOf(r *report.Report, result *answer.Result, role setting.Role) []ans
 	return all
 }
 
-// changesTable has a row for each change that helps or still may. Its notes name the other settings that were tried.
+// changesTable has a row for each change that helps or still may.
 func changesTable(r *report.Report, result *answer.Result) doc.Table {
 	metric := results.MetricByKey(result.Metric)
 	value := func(id string) string { return tables.MetricCell(r.Variant(id), metric.Key).PlainText() }
@@ -237,63 +237,33 @@ func changesTable(r *report.Report, result *answer.Result) doc.Table {
 	)}
 	t.AddRow("", "baseline", value(result.Baseline), "", "")
 
-	var listed []string
 	for _, kind := range changeKinds {
 		for _, c := range changesOf(r, result, kind.role) {
 			mayHelp := c.ClearGain() != nil || c.Verdict == stats.Inconclusive || c.Verdict == stats.Better
 			if mayHelp || r.Run.AvoidsElections(r.Run.Variant(c.Variant)) {
 				t.AddRow(kind.name, labelOf(r, c.Variant), value(c.Variant), formatGain(&c), sideEffects(&c))
-				listed = append(listed, c.Variant)
 			}
 		}
 	}
-	t.Notes = describeOtherAttempts(r, result, listed)
+	t.Notes = describeOtherAttempts(r, result)
 	return t
 }
 
-// describeOtherAttempts accounts for the settings that were tried, except for those of the variants in a table.
-func describeOtherAttempts(r *report.Report, result *answer.Result, listed []string) []string {
-	explanation := r.Run.Experiment.Explanation
-	isMentioned := map[string]bool{param.Cores.Name: explanation.IsCPUBound}
-	for _, id := range listed {
-		for key := range r.Run.Variant(id).Params {
-			isMentioned[setting.NameOf(key)] = true
-		}
-	}
-	var notes []string
-
-	// The judge withholds the figures of the baseline's twins, although they looked promising. The twins of
-	// another change have their rows.
-	withheld := *result
-	withheld.Unexercised = xslices.Filter(result.Unexercised, func(u answer.Unexercised) bool {
-		return slices.Contains(u.Variants, result.Baseline)
-	})
-	for _, twins := range withheld.Unexercised {
-		isMentioned[setting.NameOf(twins.Setting)] = true
-	}
-	var unconfirmed []string
-	for _, params := range explanation.Unconfirmed {
+// describeOtherAttempts accounts for the changes that looked promising, but have no row.
+func describeOtherAttempts(r *report.Report, result *answer.Result) []string {
+	var notes, unconfirmed []string
+	for _, params := range r.Run.Experiment.Explanation.Unconfirmed {
 		unconfirmed = append(unconfirmed, r.Run.LabelOfChange(param.Sorted(params)))
-		for key := range params {
-			isMentioned[setting.NameOf(key)] = true
-		}
 	}
 	if len(unconfirmed) > 0 {
 		notes = append(notes, "One trial also suggested a gain from "+humanize.List(unconfirmed)+".")
 	}
-	var others []string
-	for _, name := range xslices.Filter(explanation.Tried, func(name string) bool { return !isMentioned[name] }) {
-		o, isOption := results.OptionsOf(r.Run.Presets).For(name, r.Run.Variants[0].Config)
-		if isOption && r.Run.Variants[0].HasEvents() { // recovery is raftkv's, so it may well help in the library
-			continue
-		}
-		if name = cmp.Or(o.Name, name); !slices.Contains(others, name) {
-			others = append(others, name)
-		}
-	}
-	if len(others) > 0 {
-		notes = append(notes, "No gain was seen from "+humanize.Alternatives(others)+".")
-	}
+
+	// The judge withholds the figures of the baseline's twins. The twins of another change have their rows.
+	withheld := *result
+	withheld.Unexercised = xslices.Filter(result.Unexercised, func(u answer.Unexercised) bool {
+		return slices.Contains(u.Variants, result.Baseline)
+	})
 	return append(notes, advice.ExplainUnexercised(r, &withheld)...)
 }
 

@@ -275,19 +275,6 @@ func TestAdviceCanBeFollowed(t *testing.T) {
 	}
 }
 
-func TestOptionIsNotDismissedByRecoveryOfRaftkv(t *testing.T) {
-	const flags = "preset=openraft-0.9 link-delay=1ms "
-	r, _ := system{flags: flags, reached: "append_count_reached"}.explain(t)
-	assert.Regexp(t, "^No gain .*max_payload_entries.*codec", r.Findings.Tables[0].Notes[0])
-
-	r, _ = system{
-		flags: flags + "events=join+at+1ms", reached: "append_count_reached",
-		gains: map[string]float64{"link-delay=500µs": 2},
-	}.explain(t)
-	assert.Regexp(t, "^No gain .*batching", r.Findings.Tables[0].Notes[0])
-	assert.NotRegexp(t, "max_payload_entries|codec", r.Findings.Tables[0].Notes[0])
-}
-
 func TestLongerTimeoutIsTriedOnlyAfterNeedlessElection(t *testing.T) {
 	for events, want := range map[string]bool{
 		"":                                       true,

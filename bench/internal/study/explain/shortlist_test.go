@@ -78,15 +78,12 @@ func TestOnlyTheBestChangesAreConfirmed(t *testing.T) {
 	}
 }
 
-func TestDroppedChangeIsNotReportedAsNoGain(t *testing.T) {
+func TestOnlyPromisingChangesAreMentioned(t *testing.T) {
 	r, _ := system{gains: map[string]float64{
 		"calls=batched": 1.5, "batching=adaptive": 1.3, "codec=zero-copy": 1.2,
 	}}.explain(t)
 	assert.Equal(t, []map[string]string{{"codec": "zero-copy"}}, r.Run.Experiment.Explanation.Unconfirmed)
-	notes := r.Findings.Tables[0].Notes
-	assert.Equal(t, "One trial also suggested a gain from codec=zero-copy.", notes[0])
-	assert.Regexp(t, "^No gain was seen from .*peer-transport", notes[1])
-	assert.NotContains(t, notes[1], "codec")
+	assert.Equal(t, []string{"One trial also suggested a gain from codec=zero-copy."}, r.Findings.Tables[0].Notes)
 }
 
 func TestDroppedChangeIsNamedByItsEffectiveValue(t *testing.T) {
