@@ -33,11 +33,11 @@ func (s *screening) announceLength(baseline time.Duration, changes []experiment.
 func (s *screening) shorteningAdvice() string {
 	const lower = "; to shorten it, lower "
 	t := s.baseline
-	keys := s.load.Matrix.Variants[0].Spec().Load.Keys
+	spec := s.load.Matrix.Variants[0].Spec()
 	switch warmup := t.LoadS - t.WindowS; {
 	case t.Operations == 0:
 		return ""
-	case s.load.Experiment.IsExplicit("keys") && float64(keys) > t.OpsPerS*t.LoadS: // each trial first writes them
+	case spec.Preload.HasGivenKeys && float64(spec.Load.Keys) > t.OpsPerS*t.LoadS: // each trial first writes them
 		return lower + "--keys"
 	case warmup > t.WindowS:
 		return lower + "--warmup from " + humanize.Seconds(warmup)

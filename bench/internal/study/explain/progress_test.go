@@ -3,6 +3,8 @@ package explain_test
 import (
 	"cmp"
 	"context"
+	"os"
+	"path/filepath"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -46,6 +48,8 @@ func TestEachChangeGetsALineAsItIsTried(t *testing.T) {
 
 func TestLongRunIsAnnouncedAfterItsBaseline(t *testing.T) {
 	const advice = `^the rest will take roughly \d+ minutes; to shorten it, lower `
+	workload := filepath.Join(t.TempDir(), "workload")
+	require.NoError(t, os.WriteFile(workload, []byte("recordcount=100000\nreadproportion=0\nupdateproportion=1\n"), 0o600))
 	for _, tt := range []struct {
 		flags  string
 		takes  time.Duration
@@ -56,6 +60,7 @@ func TestLongRunIsAnnouncedAfterItsBaseline(t *testing.T) {
 		{flags: "keys=10", takes: 3 * time.Minute, want: advice + "--duration from 1 s$"},
 		{flags: "keys=10", takes: 3 * time.Minute, warmup: 5, want: advice + "--warmup from 5 s$"},
 		{flags: "keys=100000", takes: 3 * time.Minute, want: advice + "--keys$"},
+		{flags: "workload=" + workload, takes: 3 * time.Minute, want: advice + "--keys$"},
 	} {
 		load := runnerFor(t, tt.flags)
 		screening := &labtest.Lab{Complete: func(_ lab.Job, trial *results.Trial) {
