@@ -61,6 +61,10 @@ func suggestRepetitions(r *report.Report) int {
 	if !slices.ContainsFunc(r.Answer.Results, needsMoreRepetitions) {
 		return 0
 	}
+	return moreRepetitions(r)
+}
+
+func moreRepetitions(r *report.Report) int {
 	return 3 * max(r.Run.Experiment.Repetitions, stats.MinRepetitions)
 }
 

@@ -63,6 +63,9 @@ func OfExplanation(r *report.Report) report.Findings {
 	case result.Baseline == r.Run.Design.Groups[0].Baseline && result.Confidence > 0:
 		text, t = concludeExplanation(r, result), changesTable(r, result)
 		remarks = []string{offerTimeout(r, result), describeCPU(r), advice.ExplainSnapshots(r, *result)}
+		if undecidedGain(r, result) != nil && result.Warning() == nil {
+			f.Repetitions = moreRepetitions(r)
+		}
 		if baseline := &r.Summary.Variants[0]; baseline.OutOfClients {
 			remarks = append([]string{text}, remarks...)
 			text = phrase.RateLimit(baseline) + ": " + phrase.AchievedRate(baseline) + "."
@@ -166,11 +169,7 @@ func describeCPU(r *report.Report) string {
 
 // concludeExplanation words the deciding pair: the setting to change or, if there is none, what else helps.
 func concludeExplanation(r *report.Report, result *answer.Result) string {
-	noSetting := "No " + choiceNoun(r) + " was shown to help"
 	pair := result.Pair
-	helpsAs := func(role setting.Role) bool {
-		return pair != nil && pair.ClearGain() != nil && r.Run.Variant(pair.Variant).Changes(role)
-	}
 	switch {
 	case result.Remedy != "" && r.Run.AvoidsElections(r.Run.Variant(result.Remedy)):
 		return describeTimeout(r, pair)
@@ -184,12 +183,60 @@ func concludeExplanation(r *report.Report, result *answer.Result) string {
 		row := result.MainTradeOff()
 		return fmt.Sprintf("Trade-off: %s %s, but %s.",
 			labelOf(r, row.Variant), phrase.Change(row.Gain), phrase.Change(row.Loss))
-	case helpsAs(setting.RoleHardware):
-		return fmt.Sprintf("%s, but hardware with %s %s.", noSetting, labelOf(r, pair.Variant), phrase.Change(pair))
-	case helpsAs(setting.RoleLoad):
-		return fmt.Sprintf("%s, but a load with %s %s.", noSetting, labelOf(r, pair.Variant), phrase.Change(pair))
+	}
+
+	noSetting := "No " + choiceNoun(r) + " was shown to help"
+	undecided, other := undecidedGain(r, result), describeOtherGain(r, pair)
+	switch {
+	case undecided != nil && other != "":
+		return describeUndecided(result, undecided, labelOf(r, undecided.Variant)) + " " + phrase.Capitalize(other) + "."
+	case undecided != nil:
+		return describeUndecided(result, undecided, labelOf(r, undecided.Variant))
+	case other != "":
+		return noSetting + ", but " + other + "."
 	}
 	return noSetting + "."
+}
+
+// describeOtherGain returns a clause if the deciding pair shows a gain from other hardware or another load.
+func describeOtherGain(r *report.Report, pair *answer.Comparison) string {
+	switch {
+	case pair == nil || pair.ClearGain() == nil:
+	case r.Run.Variant(pair.Variant).Changes(setting.RoleHardware):
+		return "hardware with " + labelOf(r, pair.Variant) + " " + phrase.Change(pair)
+	case r.Run.Variant(pair.Variant).Changes(setting.RoleLoad):
+		return "a load with " + labelOf(r, pair.Variant) + " " + phrase.Change(pair)
+	}
+	return ""
+}
+
+// undecidedGain returns the inconclusive comparison that would change the conclusion if its gain were confirmed, or
+// nil. Like a conclusion, it prefers a setting to hardware, and that to a load.
+func undecidedGain(r *report.Report, result *answer.Result) *answer.Comparison {
+	if result.Remedy != "" {
+		return nil
+	}
+	for _, role := range []setting.Role{setting.RoleTuning, setting.RoleHardware, setting.RoleLoad} {
+		for _, c := range changesOf(r, result, role) {
+			switch mayMatter := c.Warning != nil || c.Speedup() >= 1+stats.EquivalenceMargin; {
+			case c.ClearGain() != nil:
+				return nil
+			case c.Verdict == stats.Inconclusive && mayMatter:
+				return &c
+			}
+		}
+	}
+	return nil
+}
+
+// describeUndecided words a result of [undecidedGain], with what would decide it.
+func describeUndecided(result *answer.Result, c *answer.Comparison, label string) string {
+	if w := cmp.Or(c.Warning, result.Warning()); w != nil { // it has its own remedy
+		return fmt.Sprintf("Inconclusive: %s may help, but %s.", label, w)
+	}
+	change := phrase.Aside(phrase.Delta(c.Ratio), phrase.CI(c.Ratio))
+	return fmt.Sprintf("Inconclusive: %s may help, with a change in %s of %s. More repetitions can decide it.",
+		label, results.MetricByKey(c.Metric).Quantity, change)
 }
 
 // offerTimeout says what a longer election timeout would do, unless that is the conclusion.

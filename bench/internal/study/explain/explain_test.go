@@ -3,6 +3,7 @@ package explain_test
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -34,6 +35,7 @@ type system struct {
 	gains        map[string]float64 // the factor for a variant that has all of some settings
 	tailGains    map[string]float64 // the factor by which one setting lowers the p99
 	lucky        string             // a setting that doubles the throughput in the screening alone
+	erratic      string             // a setting whose gain turns into a loss in one repetition
 	cures        string             // if set, the load stalls unless it has one of these settings
 	isOverloaded bool
 }
@@ -57,6 +59,9 @@ func (s system) complete(j lab.Job, t *results.Trial) {
 		if !slices.ContainsFunc(strings.Fields(settings), func(s string) bool { return !has(j, s) }) {
 			t.OpsPerS *= factor
 		}
+	}
+	if has(j, s.erratic) && j.Repetition == 2 {
+		t.OpsPerS /= 2 * s.gains[s.erratic]
 	}
 	if s.tailGains != nil {
 		p99 := 1e7 / cmp.Or(s.tailGains[j.Variant.Name], 1)
@@ -207,6 +212,34 @@ func TestConclusions(t *testing.T) {
 			assert.Regexp(t, tt.want, r.Conclusions()[0].Statement())
 			assert.Equal(t, tt.rows, rowsOf(t, r))
 		})
+	}
+}
+
+func TestInconclusiveGainIsNotDismissed(t *testing.T) {
+	type gains = map[string]float64
+	const undecided = ` may help, with a change in throughput of \d\.\dx \(95% CI .*\)\. More repetitions can decide it\.`
+	for _, tt := range []struct {
+		erratic string
+		others  gains
+		want    string
+	}{
+		{erratic: "calls=batched", want: "^Inconclusive: calls=batched" + undecided + "$"},
+		{erratic: "link-delay=1ms", want: "^Inconclusive: link-delay=1ms" + undecided + "$"},
+		{erratic: "clients=128", want: "^Inconclusive: clients=128" + undecided + "$"},
+		{
+			erratic: "calls=batched", others: gains{"link-delay=1ms": 2},
+			want: "^Inconclusive: calls=batched" + undecided + ` Hardware with link-delay=1ms raises throughput 2.0x\.$`,
+		},
+		{erratic: "clients=128", others: gains{"link-delay=1ms": 2}, want: "^No setting was shown to help, but hardware"},
+		{erratic: "link-delay=1ms", others: gains{"calls=batched": 2}, want: `^Use calls=batched\.`},
+	} {
+		s := system{settings: "link-delay: 2ms", erratic: tt.erratic, gains: gains{tt.erratic: 6}}
+		maps.Copy(s.gains, tt.others)
+		r, _ := s.explain(t)
+		assert.Regexp(t, tt.want, r.Conclusions()[0].Statement())
+		if strings.HasPrefix(tt.want, "^Inconclusive") {
+			assert.Equal(t, 12, r.Findings.Repetitions, tt.want)
+		}
 	}
 }
 
