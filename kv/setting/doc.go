@@ -29,6 +29,7 @@
 //	synonyms what other software calls the setting, separated by commas; errors suggest it for these names
 //	min      the minimum value; with the prefix "0|", zero is allowed too
 //	max      the maximum value
+//	nonzero  a value that restricts less than zero, if zero is itself a limit; see Setting.Relaxed
 //	needs    what the setting requires to have an effect; see Setting.UnmetRequirement
 //	when     a condition for an effect that needs cannot express; see Setting.When
 //	limit    the counters of how often this limit was reached, separated by commas; see Setting.Limit

@@ -9,11 +9,15 @@ import (
 
 // Relaxed returns the value that is less restrictive than the current one by a factor, in the syntax of
 // [Setting.Set]: a duration or a probability is divided by it, and any other number is multiplied. The
-// result stays within the setting's limits. Relaxed returns "" if there is no such other value, or if the
-// current one is zero, which means "off" or "unlimited". It does not modify the setting.
+// result stays within the setting's limits. Relaxed returns "" if there is no such other value. Zero usually means
+// "off" or "unlimited", so the result for it is the nonzero tag, if any, and only with a factor above 1. Relaxed does
+// not modify the setting.
 func (s Setting) Relaxed(factor float64) string {
 	float := reflect.TypeFor[float64]()
-	if !s.field.CanConvert(float) || s.field.IsZero() {
+	switch {
+	case s.field.IsZero() && factor > 1:
+		return s.nonzeroTag
+	case s.field.IsZero(), !s.field.CanConvert(float):
 		return ""
 	}
 	switch s.field.Interface().(type) {

@@ -70,6 +70,7 @@ func parseTag(tag reflect.StructTag) Setting {
 		defaultTag:       tag.Get("default"),
 		minTag:           tag.Get("min"),
 		maxTag:           tag.Get("max"),
+		nonzeroTag:       tag.Get("nonzero"),
 		needsTag:         tag.Get("needs"),
 	}
 }
@@ -77,7 +78,7 @@ func parseTag(tag reflect.StructTag) Setting {
 // tagKeys are the keys that parseTag reads, and those of the common encodings.
 var tagKeys = []string{
 	"setting", "usage", "source", "values", "group", "role", "scope", "because", "when", "auto", "evidence", "limit",
-	"aliases", "synonyms", "default", "min", "max", "needs", "json", "yaml", "toml",
+	"aliases", "synonyms", "default", "min", "max", "nonzero", "needs", "json", "yaml", "toml",
 }
 
 // tagPair matches one key:"value" of a struct tag, whose keys package reflect cannot list.

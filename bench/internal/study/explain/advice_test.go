@@ -134,6 +134,19 @@ func TestAdviceCanBeFollowed(t *testing.T) {
 			want: "Raise tcp_wmem/tcp_rmem from 4194304 to 16777216 B. It raises throughput 2.0x.",
 			rows: []string{"settings tcp_wmem/tcp_rmem=16777216 B"},
 		},
+		"a dynamic window": {
+			system: system{flags: "preset=etcd-raft", reached: "grpc_window_reached", gains: gains{"grpc-window=32MiB": 4}},
+			want:   "Use grpc.StaticStreamWindowSize=33554432 B. It raises throughput 4.0x.",
+			rows:   []string{"settings grpc.StaticStreamWindowSize=33554432 B"},
+			next:   "--set grpc.StaticStreamWindowSize=33554432",
+		},
+		"no stream workers": {
+			system: system{
+				flags: "preset=etcd-raft", reached: "client_calls_beyond_workers", gains: gains{"stream-workers=256": 2},
+			},
+			want: "Use grpc.NumStreamWorkers=256. It raises throughput 2.0x.",
+			rows: []string{"settings grpc.NumStreamWorkers=256"},
+		},
 		"a flag is undone to the value of the preset": {
 			system: system{flags: "preset=hashicorp-raft inflight-messages=128", gains: gains{"inflight-messages=2": 4}},
 			want:   "Lower MaxRPCsInFlight from 128 to 2. It raises throughput 4.0x.",
