@@ -128,6 +128,19 @@ func TestOversizedAppendFailsWithOpenRaftPreset(t *testing.T) {
 	assert.Contains(t, unwrap(stdout+stderr), "the appends to node 4 exceed max-message-size=4MiB")
 }
 
+func TestAsyncStorageWritesChoosesTheRaftLoop(t *testing.T) {
+	const preset = "--topology simulated --preset etcd-raft "
+	_, m, err := expandWith(t, "", preset+"--vary AsyncStorageWrites=false,true")
+	require.NoError(t, err)
+	for i, want := range []string{"blocking", "async"} {
+		assert.Equal(t, want, m.Variants[i].Spec().Node.RaftLoop)
+	}
+	assert.Equal(t, "AsyncStorageWrites=true", m.Variants[1].Name)
+
+	_, _, err = expandWith(t, "", preset+"--set AsyncStorageWrites=serial")
+	assert.ErrorContains(t, err, `AsyncStorageWrites="serial" must be false or true`)
+}
+
 // These are the rules of docs/tuning.md for appends that are not split.
 func TestEtcdRaftPresetHasSafeLimits(t *testing.T) {
 	_, m, err := expandWith(t, "", "--topology simulated --preset etcd-raft")

@@ -197,6 +197,9 @@ func TestErrorsInTheOptionsOfAPreset(t *testing.T) {
 		"{name: A, settings: [tick, election-ticks], unit: ms}": "A cannot stand for both tick and election-ticks",
 		"{name: A, settings: [batch-size], unit: x, max: 2}":    `min and max have no effect with unit "x"`,
 		"{in: A, settings: [linger], unit: ms}":                 `unit, min and max have no effect with "in"`,
+		"{name: A, settings: [lanes], values: {on: x}}":         `A="on" stands for lanes="x", which must be shared or split`,
+		"{name: A, settings: [linger], values: {on: 1ms}}":      "A cannot have values, because linger has no list of them",
+		"{in: A, settings: [lanes], values: {on: split}}":       `an option with values needs a "name"`,
 		"{name: A, settings: [linger], needs: batching=x}":      `needs "batching=x" must have the form SETTING=VALUE`,
 	} {
 		_, err := experiment.LoadPreset(presetFile(t, "keys: 5\noptions:\n  - "+entry), experiment.NewRegistry())

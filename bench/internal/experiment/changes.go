@@ -55,8 +55,11 @@ func (m *Matrix) Changes(counters map[string]uint64) []Change {
 	options := results.OptionsOf(m.experiment.Presets)
 	var changes []Change
 	add := func(role setting.Role, fields Fields, relaxes bool) {
-		if role == setting.RoleTuning && !options.Allows(fields.Map(), v.Config) {
+		switch isOption := options.Allows(fields.Map(), v.Config); {
+		case role == setting.RoleTuning && !isOption:
 			role = setting.RoleDesign
+		case role == setting.RoleDesign && isOption && len(options) > 0: // this software leaves it to its users
+			role = setting.RoleTuning
 		}
 		isSame := func(c Change) bool { return maps.Equal(c.Fields.Map(), fields.Map()) } // one option, several settings
 		if len(fields) > 0 && !slices.ContainsFunc(changes, isSame) {

@@ -3,6 +3,7 @@ package experiment
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -13,12 +14,13 @@ import (
 	"raftlab/bench/internal/results/option"
 	"raftlab/bench/internal/results/param"
 	"raftlab/internal/cli"
+	"raftlab/internal/humanize"
 	"raftlab/internal/printable"
 	"raftlab/kv/setting"
 )
 
 // optionKeys are the keys of an entry under "options" in a preset.
-var optionKeys = []string{"name", "in", "settings", "needs", "unit", "min", "max"}
+var optionKeys = []string{"name", "in", "settings", "needs", "unit", "min", "max", "values", "note"}
 
 // parseOptions parses the section "options" of a preset. An error begins with its line.
 func parseOptions(section *yaml.Node, targets *driver.Registry) (option.List, error) {
@@ -49,9 +51,10 @@ func parseOption(entry *yaml.Node, targets *driver.Registry) (option.Option, err
 		}
 	}
 	if entry.Decode(&o) != nil {
-		return o, errors.New("the settings of an option must be a list, min and max numbers, and the others text")
+		return o, errors.New("the settings of an option must be a list, its values a mapping, min and max numbers, " +
+			"and the others text")
 	}
-	for _, text := range []*string{&o.Name, &o.Place, &o.Unit} { // reports print them
+	for _, text := range []*string{&o.Name, &o.Place, &o.Unit, &o.Note} { // reports print them
 		*text = printable.Line(*text)
 	}
 	if o.Needs != "" {
@@ -74,6 +77,8 @@ func checkOption(o option.Option, targets *driver.Registry) error {
 		return errors.New("an option needs the list of the settings for which it stands")
 	case o.Name == "" && (o.Unit != "" || hasRange):
 		return errors.New(`unit, min and max have no effect with "in", because each setting keeps its own`)
+	case len(o.Values) > 0 && (o.Name == "" || o.Unit != "" || hasRange):
+		return errors.New(`an option with values needs a "name", and has no unit, min or max`)
 	case hasRange && !o.Converts():
 		return fmt.Errorf("min and max have no effect with unit %q, to which no setting converts", o.Unit)
 	case !(o.Min >= 0 && o.Max >= 0) || math.IsInf(o.Min+o.Max, 0): // run.json could not record it
@@ -92,6 +97,9 @@ func checkOption(o option.Option, targets *driver.Registry) error {
 		if i == 0 {
 			first = s
 		}
+		if err := checkOptionValues(o, s); err != nil {
+			return err
+		}
 		hasOtherUnit := s.GoType() != first.GoType()
 		if name == param.ElectionTicks.Name && o.Unit != "" { // the option is a time
 			s, _ = defaults.Lookup(param.Tick.Name)
@@ -103,6 +111,20 @@ func checkOption(o option.Option, targets *driver.Registry) error {
 			return fmt.Errorf("%s cannot stand for both %s and %s, whose units differ", o.Name, first.Name, name)
 		case o.Name != "" && o.Converts() && len(s.Values) == 0 && s.Set("1"+o.Unit) != nil:
 			return fmt.Errorf("unit %q of %s does not fit %s, whose values look like %s", o.Unit, o.Name, name, s.String())
+		}
+	}
+	return nil
+}
+
+// checkOptionValues checks that each value of an option stands for a strategy of one of its settings.
+func checkOptionValues(o option.Option, s setting.Setting) error {
+	for _, choice := range slices.Sorted(maps.Keys(o.Values)) {
+		switch value := o.Values[choice]; {
+		case len(s.Values) == 0:
+			return fmt.Errorf("%s cannot have values, because %s has no list of them; use unit, min and max", o.Name, s.Name)
+		case !slices.Contains(s.Values, value):
+			return fmt.Errorf("%s=%q stands for %s=%q, which must be %s",
+				o.Name, choice, s.Name, value, humanize.Alternatives(s.Values))
 		}
 	}
 	return nil

@@ -50,9 +50,18 @@ options:
   # It must be at least MaxSizePerMsg.
   - {name: MaxInflightBytes, settings: [inflight-bytes], unit: B, min: 1}
   - {name: ElectionTick, settings: [election-ticks], min: 2}
+  - name: AsyncStorageWrites
+    settings: [raft-loop]
+    values: {"false": blocking, "true": async}
+    note: >-
+      AsyncStorageWrites was measured with raftkv's loop, in which one fsync covers all pending
+      writes. Your own loop may sync more often, and gain less.
   - {name: grpc.MaxRecvMsgSize, settings: [max-message-size], unit: B}
-  # Give grpc.StaticConnWindowSize the same value.
-  - {name: grpc.StaticStreamWindowSize, settings: [grpc-window], unit: B}
+  # Either option turns the dynamic window off, which leaves the other window at 64 KiB.
+  - name: grpc.StaticStreamWindowSize
+    settings: [grpc-window]
+    unit: B
+    note: Give grpc.StaticConnWindowSize the same value as grpc.StaticStreamWindowSize.
   - {name: grpc.WriteBufferSize, settings: [grpc-write-buffer], unit: B}
   - {name: grpc.NumStreamWorkers, settings: [stream-workers]}
   - {name: tcp_wmem/tcp_rmem, settings: [tcp-buffer], unit: B}

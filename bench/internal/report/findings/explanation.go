@@ -57,6 +57,7 @@ func OfExplanation(r *report.Report) report.Findings {
 	switch {
 	case result.Row(r.Run.Design.Groups[0].Baseline).Advice == answer.Failed:
 		text, remarks, t = concludeFailingLoad(r, result), describeLimits(r, result), curesTable(r, result)
+		remarks = append(remarks, optionNotes(r, curesOf(r, result, setting.RoleTuning)...)...)
 		if len(curesOf(r, result, setting.RoleGuarantee)) > 0 {
 			remarks = append(remarks, "A longer election timeout "+costOfTimeout+".")
 		}
@@ -66,6 +67,7 @@ func OfExplanation(r *report.Report) report.Findings {
 		if undecidedGain(r, result) != nil && result.Warning() == nil {
 			f.Repetitions = moreRepetitions(r)
 		}
+		remarks = append(optionNotes(r, helpfulSettings(r, result)...), remarks...)
 		if baseline := &r.Summary.Variants[0]; baseline.OutOfClients {
 			remarks = append([]string{text}, remarks...)
 			text = phrase.RateLimit(baseline) + ": " + phrase.AchievedRate(baseline) + "."
@@ -99,6 +101,30 @@ func changeOf(r *report.Report, id string) param.Key {
 
 // labelOf names that change in the terms of the user's software.
 func labelOf(r *report.Report, id string) string { return r.Run.LabelOfChange(changeOf(r, id)) }
+
+// optionNotes returns what a preset says about the options that some variants change.
+func optionNotes(r *report.Report, ids ...string) []string {
+	var notes []string
+	for _, id := range ids {
+		for _, note := range results.OptionsOf(r.Run.Presets).Notes(changeOf(r, id), r.Run.Variants[0].Config) {
+			if !slices.Contains(notes, note) {
+				notes = append(notes, note)
+			}
+		}
+	}
+	return notes
+}
+
+// helpfulSettings returns the IDs of the variants with a clear gain from a setting.
+func helpfulSettings(r *report.Report, result *answer.Result) []string {
+	var ids []string
+	for _, c := range changesOf(r, result, setting.RoleTuning) {
+		if c.ClearGain() != nil {
+			ids = append(ids, c.Variant)
+		}
+	}
+	return ids
+}
 
 // choiceNoun returns what the user can change: a "setting" of raftkv, or an "option" of other software.
 func choiceNoun(r *report.Report) string {

@@ -32,6 +32,11 @@ type Option struct {
 	Min float64 `json:"min,omitempty" yaml:"min"`
 	// Max is the highest valid value in Unit, or 0 if there is none.
 	Max float64 `json:"max,omitempty" yaml:"max"`
+	// Values maps each value of an option that is no number to that of its Settings, such as true to async. The
+	// option does not stand for their other values.
+	Values map[string]string `json:"values,omitempty" yaml:"values"`
+	// Note holds the sentences that a user must read before changing the option, or "".
+	Note string `json:"note,omitempty" yaml:"note"`
 }
 
 // List holds the options of some software. An empty list stands for raftkv itself, whose options are its settings.
@@ -41,11 +46,25 @@ type List []Option
 // there is one.
 func (l List) For(key string, config map[string]string) (Option, bool) {
 	for _, o := range l {
-		if slices.Contains(o.Settings, setting.NameOf(key)) && o.Applies(config) {
+		hasValue := len(o.Values) == 0 || o.choiceFor(config[key]) != ""
+		if slices.Contains(o.Settings, setting.NameOf(key)) && o.Applies(config) && hasValue {
 			return o, true
 		}
 	}
 	return Option{}, false
+}
+
+// choices returns the keys of Values in alphabetical order.
+func (o Option) choices() []string { return slices.Sorted(maps.Keys(o.Values)) }
+
+// choiceFor returns the key of Values that gives the settings a value, or "".
+func (o Option) choiceFor(value string) string {
+	for _, choice := range o.choices() {
+		if o.Values[choice] == value {
+			return choice
+		}
+	}
+	return ""
 }
 
 // Applies reports whether a configuration has what the option needs on node 1, which leads at first.

@@ -1,6 +1,7 @@
 package option
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -62,12 +63,16 @@ func (l List) AsOption(key string, config map[string]string) (f param.Field, ok 
 }
 
 // Parse checks a value of the option, and returns it as a plain number in the option's unit. A size or a time may
-// be given in another unit. What is no number, such as a strategy, is left to the settings.
+// be given in another unit. What is no number is left to the settings, unless the option has Values.
 func (o Option) Parse(text string) (string, error) {
 	x, isNumber := param.NewField("", text).Number()
 	_, err := strconv.ParseFloat(text, 64)
 	hasUnit := err != nil
 	switch {
+	case o.Values[text] != "":
+		return text, nil
+	case len(o.Values) > 0:
+		return "", fmt.Errorf("%s=%q must be %s", o.Name, text, humanize.Alternatives(o.choices()))
 	case !o.Converts():
 		return "", fmt.Errorf("%s counts %s, to which no setting converts; use %s instead",
 			o.Name, o.Unit, humanize.List(o.Settings))
@@ -104,7 +109,7 @@ func (o Option) unitAfter(prefix string) string {
 // configuration. It fails for an election timeout that is no whole number of ticks.
 func (o Option) SettingValue(key, value string, config map[string]string) (string, error) {
 	if key != param.ElectionTicks.Name || o.Unit == "" {
-		return value + o.Unit, nil
+		return cmp.Or(o.Values[value], value+o.Unit), nil
 	}
 	x, _ := param.NewField("", value).Number()
 	ticks := round(x / o.scale(key, config))
@@ -117,6 +122,9 @@ func (o Option) SettingValue(key, value string, config map[string]string) (strin
 
 // ValueOf is the inverse of [Option.SettingValue].
 func (o Option) ValueOf(key string, config map[string]string) string {
+	if choice := o.choiceFor(config[key]); choice != "" {
+		return choice
+	}
 	if x, isNumber := o.amount(param.NewField(key, config[key]), config); isNumber {
 		return formatNumber(x)
 	}

@@ -15,6 +15,7 @@ type step struct {
 	label string // as in a table
 	order string // as an imperative, if there is a better one than "use" and the label
 	place string // see [Option.Place]
+	note  string // see [Option.Note]
 }
 
 // Label names the change that gives some settings of a configuration new values: "MaxAppendEntries=256", or
@@ -52,6 +53,17 @@ func (l List) Instruction(change param.Key, config map[string]string) string {
 	return humanize.List(clauses)
 }
 
+// Notes returns the [Option.Note] of each option that such a change concerns. It may repeat one.
+func (l List) Notes(change param.Key, config map[string]string) []string {
+	var notes []string
+	for _, s := range l.steps(change, config) {
+		if s.note != "" {
+			notes = append(notes, s.note)
+		}
+	}
+	return notes
+}
+
 func (l List) steps(change param.Key, config map[string]string) []step {
 	changed := with(config, nil)
 	for _, f := range change {
@@ -68,10 +80,12 @@ func (l List) steps(change param.Key, config map[string]string) []step {
 		case len(l) == 0 && source != "":
 			steps = append(steps, step{label: annotate(f, source)})
 		case o.Name == "":
-			steps = append(steps, step{label: f.Flag(), place: o.Place})
+			steps = append(steps, step{label: f.Flag(), place: o.Place, note: o.Note})
 		case !slices.Contains(named, name):
 			named = append(named, name)
-			steps = append(steps, o.step(name, f, config))
+			s := o.step(name, f, config)
+			s.note = o.Note
+			steps = append(steps, s)
 		}
 	}
 	return steps
@@ -97,6 +111,9 @@ func reliesOnSplitting(f param.Field, config map[string]string) bool {
 
 // step words the change of a named option, which gives one of its settings a new value.
 func (o Option) step(name string, f param.Field, config map[string]string) step {
+	if choice := o.choiceFor(f.Value); choice != "" {
+		return step{label: name + "=" + choice, order: "set " + name + " to " + choice}
+	}
 	from, _ := o.amount(param.NewField(f.Name, config[f.Name]), config)
 	to, _ := o.amount(f, config)
 	verb := "raise"

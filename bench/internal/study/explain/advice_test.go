@@ -15,6 +15,7 @@ import (
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/study/explain"
+	"raftlab/kv/setting"
 )
 
 // runnerFor returns the load of a command line, which is given as words such as "preset=etcd" and "clients=4". A
@@ -136,9 +137,17 @@ func TestAdviceCanBeFollowed(t *testing.T) {
 		},
 		"a dynamic window": {
 			system: system{flags: "preset=etcd-raft", reached: "grpc_window_reached", gains: gains{"grpc-window=32MiB": 4}},
-			want:   "Use grpc.StaticStreamWindowSize=33554432 B. It raises throughput 4.0x.",
-			rows:   []string{"settings grpc.StaticStreamWindowSize=33554432 B"},
-			next:   "--set grpc.StaticStreamWindowSize=33554432",
+			want: "Use grpc.StaticStreamWindowSize=33554432 B. It raises throughput 4.0x. " +
+				"Give grpc.StaticConnWindowSize the same value as grpc.StaticStreamWindowSize.",
+			rows: []string{"settings grpc.StaticStreamWindowSize=33554432 B"},
+			next: "--set grpc.StaticStreamWindowSize=33554432",
+		},
+		"an option that stands for one design": {
+			system: system{flags: "preset=etcd-raft", gains: gains{"raft-loop=async": 2}},
+			want: "Set AsyncStorageWrites to true. It raises throughput 2.0x. AsyncStorageWrites was measured with " +
+				"raftkv's loop, in which one fsync covers all pending writes. Your own loop may sync more often, and gain less.",
+			rows: []string{"settings AsyncStorageWrites=true"},
+			next: "--set AsyncStorageWrites=true",
 		},
 		"no stream workers": {
 			system: system{
@@ -286,6 +295,18 @@ func TestAdviceCanBeFollowed(t *testing.T) {
 			assert.Contains(t, r.Findings.Next.Line, tt.next)
 		})
 	}
+}
+
+func TestOptionStandsOnlyForItsValues(t *testing.T) {
+	roles := map[string]setting.Role{}
+	for _, c := range runnerFor(t, "preset=etcd-raft").Matrix.Changes(map[string]uint64{results.CounterCommands: 1}) {
+		if c.Name() == "raft-loop" {
+			roles[c.Fields[0].Value] = c.Role
+		}
+	}
+	assert.Equal(t, map[string]setting.Role{
+		"async": setting.RoleTuning, "early-apply": setting.RoleDesign, "serial": setting.RoleDesign,
+	}, roles)
 }
 
 func TestLongerTimeoutIsTriedOnlyAfterNeedlessElection(t *testing.T) {
