@@ -107,12 +107,32 @@ func TestOpenRaftPresetSaysWhenItsChunkSizeApplies(t *testing.T) {
 func TestLibraryPresetsAcceptOtherFlags(t *testing.T) {
 	for _, preset := range []string{"etcd", "etcd-raft", "hashicorp-raft", "openraft-0.9", "ratis"} {
 		for _, flags := range []string{
-			"--batching none,greedy", "--inflight-messages 2,128", "--op get", "--value-size 2MiB -c 2", "--nodes 1",
+			"--batching none,greedy", "--inflight-messages 2,128", "--op get", "--value-size 1MiB -c 2", "--nodes 1",
 			"--storage memory", "--raft-loop async,serial", "--max-message-size 64KiB",
 			"--chunking fragment --peer-transport unary --chunk-size 3MiB",
 		} {
 			_, _, err := expandWith(t, "", "--topology simulated --preset "+preset+" "+flags)
 			assert.NoError(t, err, "%s %s", preset, flags)
+		}
+	}
+}
+
+func TestLibraryPresetsRejectWhatTheirSoftwareRejects(t *testing.T) {
+	for flags, want := range map[string]string{
+		"etcd --value-size 29MB":                        "exceeds max-request-size=1536KiB; raise --max-request-bytes, or",
+		"etcd --value-size 1536KiB --op get":            "raise --max-request-bytes",
+		"etcd --large-value-size 2MiB":                  "a put with large-value-size=2MiB",
+		"ratis --value-size 5MB":                        "raise raft.server.log.appender.buffer.byte-limit",
+		"etcd-raft --value-size 5MB --chunking fragment": "exceeds max-request-size=4095KiB; raise that limit",
+		"etcd --value-size 1535KiB":                     "",
+		"hashicorp-raft --value-size 29MB":              "",
+		"etcd --value-size 29MB --max-request-size 32MB": "",
+	} {
+		_, _, err := expandWith(t, "", "--topology simulated -c 1 --keys 2 --preset "+flags)
+		if want == "" {
+			assert.NoError(t, err, flags)
+		} else {
+			assert.ErrorContains(t, err, want, flags)
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"raftlab/bench/internal/experiment/arithmetic"
+	"raftlab/bench/internal/experiment/feasibility"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/option"
 	"raftlab/bench/internal/results/param"
@@ -175,11 +176,27 @@ func (v *Variant) relaxed(name string, factor float64) Fields {
 	var fields Fields
 	for _, key := range v.keysOf(name) {
 		s, _ := v.settings.lookup(key)
-		if value := s.Relaxed(factor); value != "" {
+		if value := s.Relaxed(v.fittingFactor(name, key, factor)); value != "" {
 			fields = append(fields, Field{Key: key, Value: v.settings.inGivenUnit(key, value)})
 		}
 	}
 	return fields
+}
+
+// fittingFactor doubles a factor above 1 until it lets the largest put pass, if the limit with the given name and key
+// rejects that. No smaller step could help.
+func (v *Variant) fittingFactor(name, key string, factor float64) float64 {
+	const headers = 1 << 10
+	rejects := name == param.MaxRequestSize.Name && feasibility.HasOversizedRequests(v.spec) ||
+		name == param.MaxMessageSize.Name && arithmetic.HasOversizedValues(v.spec)
+	if !rejects || factor <= 1 {
+		return factor
+	}
+	limit, _ := setting.ParseSize(v.settings.Get(key))
+	for factor*float64(limit) < float64(feasibility.LargestPut(v.spec)+headers) {
+		factor *= 2
+	}
+	return factor
 }
 
 // relaxedOption is like [Variant.relaxed], but if the setting is a named option of a preset, it stays within the range
@@ -262,7 +279,7 @@ func (m *Matrix) WithChanges(changes []Change) (derived *Matrix, ids []string) {
 func (m *Matrix) addChange(base Settings, change Change) string {
 	fields, changed, ok := m.withHeadroom(base, change.Fields)
 	spec := changed.Spec()
-	if !ok || arithmetic.HasOversizedValues(spec) {
+	if !ok || arithmetic.HasOversizedValues(spec) || feasibility.HasOversizedRequests(spec) {
 		return ""
 	}
 	axes, count := m.Axes, len(m.Variants)

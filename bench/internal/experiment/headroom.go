@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/experiment/arithmetic"
+	"raftlab/bench/internal/experiment/feasibility"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/param"
 	"raftlab/kv/setting"
@@ -26,11 +27,21 @@ func (m *Matrix) FitsAppends(c Change) bool {
 
 // withHeadroom returns the fields with which to try a change, and the settings that result. Unless appends are split,
 // it lowers a new append-size to half the message-size limit, and adds that value to a higher limit that needs it.
+// If the change lets the values fit into a message, it also raises a max-request-size that rejects them.
 // ok is false if the change is invalid, or sets limits under which a message can be oversized all the same.
 func (m *Matrix) withHeadroom(base Settings, fields Fields) (safe Fields, changed Settings, ok bool) {
 	changed, err := m.experiment.applyChange(base, fields)
 	if err != nil {
 		return nil, changed, false
+	}
+	// A put that now fits into a message may still exceed the limit on requests.
+	admitsEntries := arithmetic.HasOversizedValues(base.Spec()) && !arithmetic.HasOversizedValues(changed.Spec())
+	rejectsRequests := feasibility.HasOversizedRequests(changed.Spec())
+	if admitsEntries && rejectsRequests && !fields.hasOnAnyNode(param.MaxRequestSize.Name) {
+		larger := m.Variants[0].relaxedOption(m.experiment.options(), param.MaxRequestSize.Name, limitFactor)
+		if len(larger) > 0 {
+			return m.withHeadroom(base, slices.Concat(fields, larger))
+		}
 	}
 	before, after := limitsOf(&base), limitsOf(&changed)
 	safe = slices.Clone(fields)

@@ -23,7 +23,7 @@ import (
 )
 
 // Reason says why a variant cannot exist, cannot carry out its events, or has no value for the metric with the
-// given key. It does not include [OversizedValuesReason], which a run may want to show.
+// given key. It does not include [OversizedValuesReason] and [RequestLimitReason], which a run may want to show.
 func Reason(s *variant.Spec, metric string) string {
 	if metric == results.MetricFsyncs && !s.IsExternal() && !arithmetic.Syncs(s.Node) {
 		return "metric fsyncs/op requires storage=wal without sync=never"
@@ -60,7 +60,7 @@ func LoadReason(cfg *load.Config) string {
 
 // oversizedRequestReason checks for values that raftkv rejects whatever its settings are.
 func oversizedRequestReason(s *variant.Spec) string {
-	if !s.Driver.Supports.RaftkvSettings || arithmetic.LargestValue(&s.Load)+s.Load.KeySize < kvv1.MaxRequestSize {
+	if !s.Driver.Supports.RaftkvSettings || LargestPut(s) < kvv1.MaxRequestSize {
 		return ""
 	}
 	return fmt.Sprintf("a put with %s and its key exceeds %s, the maximum of max-request-size; use smaller values",
@@ -75,6 +75,23 @@ func OversizedValuesReason(s *variant.Spec) string {
 	path := arithmetic.WritePath(s)
 	return fmt.Sprintf("an entry with %s does not fit into max-message-size=%s with chunking=%s",
 		largestValueFlag(&s.Load), path.MaxMessageSize, path.Chunking)
+}
+
+// HasOversizedRequests reports whether the largest puts, including those of a preload, exceed max-request-size.
+func HasOversizedRequests(s *variant.Spec) bool {
+	return s.ConfiguresNodes() && LargestPut(s) >= arithmetic.WritePath(s).MaxRequestSize
+}
+
+// LargestPut returns the size of the largest value together with its key.
+func LargestPut(s *variant.Spec) setting.Size { return arithmetic.LargestValue(&s.Load) + s.Load.KeySize }
+
+// RequestLimitReason says why [HasOversizedRequests] is true. option is what a preset calls that limit, or "".
+func RequestLimitReason(s *variant.Spec, option string) string {
+	if !HasOversizedRequests(s) {
+		return ""
+	}
+	return fmt.Sprintf("a put with %s and its key exceeds max-request-size=%s; raise %s, or use smaller values",
+		largestValueFlag(&s.Load), arithmetic.WritePath(s).MaxRequestSize, cmp.Or(option, "that limit"))
 }
 
 // largestValueFlag names the size of the largest values, as in value-size=1MiB.

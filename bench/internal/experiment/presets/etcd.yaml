@@ -4,7 +4,6 @@
 # go.etcd.io/etcd/server/v3. For a service of your own on its Raft library, use the preset etcd-raft.
 # These things differ:
 # - The CPU cost is raftkv's, and no bbolt database shares the disk with the WAL.
-# - etcd rejects requests above 1.5 MiB. For that, add --max-request-size 1536KiB.
 # - etcd neither splits a message nor limits the bytes in flight. raftkv keeps its chunking and its
 #   inflight-bytes.
 # - etcd takes snapshots and retains its log by the number of entries, and raftkv by their size.
@@ -21,6 +20,8 @@ packing: entry
 # These are maxSizePerMsg and maxInflightMsgs in etcdserver/raft.go.
 append-size: 1MiB
 inflight-messages: 512
+# This is DefaultMaxRequestBytes in embed/config.go.
+max-request-size: 1536KiB
 # LinearizableReadLoop in etcdserver/read/read.go waits for each round before it starts the next.
 inflight-read-rounds: 1
 # A follower starts an election only after its timeout: tickElection in go.etcd.io/raft.

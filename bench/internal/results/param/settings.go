@@ -75,6 +75,7 @@ var (
 	Chunking         = word("chunking")
 	ChunkSize        = size("chunk-size")
 	MaxMessageSize   = size("max-message-size")
+	MaxRequestSize   = size("max-request-size")
 	PeerTransport    = word("peer-transport")
 	Codec            = word("codec")
 	Compression      = word("compression")

@@ -240,6 +240,19 @@ func TestAdviceCanBeFollowed(t *testing.T) {
 			rows: []string{"settings chunking=fragment", "settings " + higherLimit},
 			next: "--chunking fragment",
 		},
+		"a request far above its limit": {
+			system: system{flags: "preset=etcd value-size=29MB", cures: "max-request-size=48MiB"},
+			want: "The load fails as it is, but works with --max-request-bytes=50331648 B. " +
+				"The baseline stalls on appends above 4MiB.",
+			rows: []string{"settings --max-request-bytes=50331648 B"},
+			next: "--set --max-request-bytes=50331648",
+		},
+		"a value far above two limits": {
+			system: system{flags: "preset=etcd-raft value-size=29MB", cures: "max-message-size=32MiB"},
+			want: "The load fails as it is, but works with grpc.MaxRecvMsgSize=33554432 B max-request-size=32760KiB. " +
+				"The baseline stalls on appends above 4MiB, which append-size=2MiB avoids.",
+			rows: []string{"settings grpc.MaxRecvMsgSize=33554432 B max-request-size=32760KiB"},
+		},
 		"an append that does not fit": {
 			system: system{flags: "preset=openraft-0.9", cures: "append-count=75 append-size=2MiB"},
 			want: "The load fails as it is, but works with max_payload_entries=75. " +
