@@ -137,6 +137,20 @@ func TestLibraryPresetsRejectWhatTheirSoftwareRejects(t *testing.T) {
 	}
 }
 
+func TestErrorSaysHowToOverrideThePreset(t *testing.T) {
+	for flags, want := range map[string]string{
+		"ratis --append-count 64":               "--set raft-loop@1=blocking",
+		"etcd --linger 5ms":                     "--set batching=linger",
+		"openraft-0.9 --inflight-read-rounds 4": "--set peer-transport=stream",
+	} {
+		flags = "--topology simulated --preset " + flags
+		_, _, err := expandWith(t, "", flags)
+		require.ErrorContains(t, err, ", so add "+want)
+		_, _, err = expandWith(t, "", flags+" "+want)
+		assert.NoError(t, err, flags)
+	}
+}
+
 // 160 entries of 32 KiB are within max_payload_entries, but above gRPC's default limit.
 func TestOversizedAppendFailsWithOpenRaftPreset(t *testing.T) {
 	testutil.SkipIfShort(t)

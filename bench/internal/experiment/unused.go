@@ -1,11 +1,13 @@
 package experiment
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/param"
+	"raftlab/kv/setting"
 )
 
 // checkUnusedSettings finds the settings that have no effect on any candidate. It returns a
@@ -55,13 +57,27 @@ func (m *Matrix) checkUsed(candidates []candidate, key, value string) error {
 		return results.Usagef(`%s%s=%s applies only to raftkv; "show --fields" lists the settings of target=%s`,
 			origin, key, value, s.Target)
 	case isMistake:
-		return results.Usagef("%s%s=%s has no effect without %s", origin, key, value, s.UnmetRequirement(key))
+		return results.Usagef("%s%s=%s has no effect without %s%s",
+			origin, key, value, s.UnmetRequirement(key), e.Presets.overrideHint(s, key))
 	case !s.driver().Supports.RaftkvSettings && !e.IsExplicit(key):
 		// A built-in experiment sets this for raftkv, which is of no interest to this user.
 	default:
 		m.skip(map[string]string{key: value}, "no effect without "+s.UnmetRequirement(key))
 	}
 	return nil
+}
+
+// overrideHint returns a clause with the flag that gives a key an effect, if a strategy of a preset prevents that.
+func (list Presets) overrideHint(s *Settings, key string) string {
+	for _, own := range list.Fields() {
+		strategy, _ := s.lookup(setting.NameOf(own.Key))
+		for _, value := range strategy.ValuesFromDefault() {
+			if changed, err := s.With(Field{Key: own.Key, Value: value}); err == nil && changed.Uses(key) {
+				return fmt.Sprintf("; the preset has %s=%s, so add --set %[1]s=%[3]s", own.Key, own.Value, value)
+			}
+		}
+	}
+	return ""
 }
 
 // axisValues returns the distinct values of an axis among the candidates, in order.
