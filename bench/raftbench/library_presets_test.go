@@ -182,7 +182,13 @@ func TestEtcdRaftPresetHasSafeLimits(t *testing.T) {
 	cfg := m.Variants[0].Spec().Node
 	assert.LessOrEqual(t, cfg.AppendSize, cfg.MaxMessageSize/2)
 	assert.LessOrEqual(t, cfg.MaxRequestSize, cfg.MaxMessageSize-1024)
-	assert.Empty(t, m.Presets()[0].Caveats())
+}
+
+func TestBuiltInPresetsHaveNoCaveatsOfTheirOwn(t *testing.T) {
+	for _, name := range experiment.PresetNames() {
+		req := parseRequest(t, "--topology", "simulated", "--preset", name)
+		assert.Empty(t, expandRequest(t, req).Presets()[0].Caveats(), name)
+	}
 }
 
 func TestRunWithEventsSaysHowTheLibraryRecovers(t *testing.T) {

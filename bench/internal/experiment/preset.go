@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/param"
+	"raftlab/internal/xslices"
 	"raftlab/kv/setting"
 )
 
@@ -126,7 +128,21 @@ func (list Presets) SkipUnused(e *Experiment) error {
 		}
 		return reason
 	})
+	if len(candidates) > 0 {
+		list.markAwaitingEvents(candidates[0].settings)
+	}
 	return nil
+}
+
+// markAwaitingEvents sets [results.Skipped.AwaitsEvent], given the settings of a variant.
+func (list Presets) markAwaitingEvents(s Settings) {
+	recovering, err := s.With(Field{Key: param.Events.Name, Value: "reconnect at 1s"})
+	hasEffect := func(key string) bool { return err == nil && recovering.noEffectReason(key) == "" }
+	for _, p := range list {
+		for i := range p.Skipped {
+			p.Skipped[i].AwaitsEvent = xslices.All(slices.Collect(maps.Keys(p.Skipped[i].Params)), hasEffect)
+		}
+	}
 }
 
 // noEffectReason says why a setting has no effect, or returns "" if it has one.

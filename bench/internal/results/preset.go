@@ -60,7 +60,9 @@ func (p *Preset) Title() string {
 func (p *Preset) Caveats() string {
 	var sentences []string
 	for _, s := range p.Skipped {
-		sentences = append(sentences, "Skipped "+s.String()+".")
+		if !s.AwaitsEvent {
+			sentences = append(sentences, "Skipped "+s.String()+".")
+		}
 	}
 	if len(p.FixedAxes) > 0 {
 		sentences = append(sentences, "It fixes "+strings.Join(p.FixedAxes, ", ")+", which the experiment would vary.")
