@@ -31,6 +31,21 @@ func (r *resolver) checkExplain() error {
 	return nil
 }
 
+// checkNeedsRealTime rejects --explain for a load that only topology=multi-process can measure. The usual error would
+// ask for that topology, which --explain rejects in turn.
+func (r *resolver) checkNeedsRealTime() error {
+	errorWith := func(topology string) error {
+		load := r.Without(param.Cores.Name).WithSetting(param.Topology.Name, topology)
+		load.Explain = false
+		_, _, err := Request(load, r.targets)
+		return err
+	}
+	if err := errorWith(cluster.Simulated); err != nil && errorWith(cluster.MultiProcess) == nil {
+		return results.Usagef("%v; --explain implies topology=simulated, so replace it with --topology multi-process", err)
+	}
+	return nil
+}
+
 // checkConflicts rejects two flags that give the same setting, of which at least one names an option of a preset.
 func (r *resolver) checkConflicts() error {
 	givenBy := map[string]request.Setting{}

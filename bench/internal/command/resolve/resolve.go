@@ -26,6 +26,15 @@ func Request(req request.Request, targets *driver.Registry) (*experiment.Experim
 	if err := cmp.Or(r.checkExplain(), r.checkConflicts()); err != nil {
 		return nil, nil, err
 	}
+	e, m, err := r.resolve()
+	if err != nil && r.Explain {
+		err = cmp.Or(r.checkNeedsRealTime(), err)
+	}
+	return e, m, err
+}
+
+// resolve implements [Request] for flags that do not conflict.
+func (r *resolver) resolve() (*experiment.Experiment, *experiment.Matrix, error) {
 	presets, err := r.effectivePresets()
 	if err != nil {
 		return nil, nil, err
