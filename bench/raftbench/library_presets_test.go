@@ -119,13 +119,13 @@ func TestLibraryPresetsAcceptOtherFlags(t *testing.T) {
 
 func TestLibraryPresetsRejectWhatTheirSoftwareRejects(t *testing.T) {
 	for flags, want := range map[string]string{
-		"etcd --value-size 29MB":                        "exceeds max-request-size=1536KiB; raise --max-request-bytes, or",
-		"etcd --value-size 1536KiB --op get":            "raise --max-request-bytes",
-		"etcd --large-value-size 2MiB":                  "a put with large-value-size=2MiB",
-		"ratis --value-size 5MB":                        "raise raft.server.log.appender.buffer.byte-limit",
+		"etcd --value-size 29MB":                         "exceeds max-request-size=1536KiB; raise --max-request-bytes, or",
+		"etcd --value-size 1536KiB --op get":             "raise --max-request-bytes",
+		"etcd --large-value-size 2MiB":                   "a put with large-value-size=2MiB",
+		"ratis --value-size 5MB":                         "raise raft.server.log.appender.buffer.byte-limit",
 		"etcd-raft --value-size 5MB --chunking fragment": "exceeds max-request-size=4095KiB; raise that limit",
-		"etcd --value-size 1535KiB":                     "",
-		"hashicorp-raft --value-size 29MB":              "",
+		"etcd --value-size 1535KiB":                      "",
+		"hashicorp-raft --value-size 29MB":               "",
 		"etcd --value-size 29MB --max-request-size 32MB": "",
 	} {
 		_, _, err := expandWith(t, "", "--topology simulated -c 1 --keys 2 --preset "+flags)

@@ -83,7 +83,9 @@ func HasOversizedRequests(s *variant.Spec) bool {
 }
 
 // LargestPut returns the size of the largest value together with its key.
-func LargestPut(s *variant.Spec) setting.Size { return arithmetic.LargestValue(&s.Load) + s.Load.KeySize }
+func LargestPut(s *variant.Spec) setting.Size {
+	return arithmetic.LargestValue(&s.Load) + s.Load.KeySize
+}
 
 // RequestLimitReason says why [HasOversizedRequests] is true. option is what a preset calls that limit, or "".
 func RequestLimitReason(s *variant.Spec, option string) string {
