@@ -261,6 +261,7 @@ func TestWhatIsTried(t *testing.T) {
 		{system: system{settings: "value-size: 256KiB"}, tried: "chunking=paced chunk-size=32KiB"},
 		{system: system{settings: "value-size: 4MiB"}, tried: "clients=4"},
 		{system: system{settings: "value-compressibility: 0.5"}, tried: "compression=zstd"},
+		{system: system{reached: "full_write_buffers"}, tried: "grpc-write-buffer=1MiB"},
 		{system: system{settings: "compression: gzip"}, tried: "compression=none"},
 		{system: system{settings: "link-delay@2+3: 8ms"}, tried: "link-delay@2+3=4ms"},
 		{system: system{settings: "link-delay: 8ms, link-loss: 0.02"}, tried: "link-loss=0.01"},
