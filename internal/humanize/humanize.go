@@ -36,6 +36,9 @@ func Latency[T ~int64 | float64](ns T) string {
 // Bytes formats a size in binary units: "3 MiB".
 func Bytes(n float64) string { return scale(n, 1024, " B", " KiB", " MiB", " GiB") }
 
+// Bandwidth formats bytes per second in decimal units, as links and disks are rated: "125 MB/s".
+func Bandwidth(n float64) string { return scale(n, 1000, " B/s", " kB/s", " MB/s", " GB/s") }
+
 // Seconds formats a duration that is given in seconds: "0.4 s", "1m40s", "2m".
 func Seconds(seconds float64) string {
 	if seconds < 60 {

@@ -54,3 +54,9 @@ func (l *LogNormal) Draw() time.Duration {
 	defer l.mu.Unlock()
 	return time.Duration(float64(l.mean) * math.Exp(l.sigma*l.rand.NormFloat64()-l.sigma*l.sigma/2))
 }
+
+// Quantile returns the delay that the share q of the draws stays below, for q between 0 and 1.
+func (l *LogNormal) Quantile(q float64) time.Duration {
+	z := math.Sqrt2 * math.Erfinv(2*q-1)
+	return time.Duration(float64(l.mean) * math.Exp(l.sigma*z-l.sigma*l.sigma/2))
+}

@@ -57,6 +57,16 @@ func (t *TCP) MaxThroughput(rtt time.Duration) float64 {
 	return min(float64(t.maxInFlight()), SegmentSize*t.meanWindow()) / rtt.Seconds()
 }
 
+// BufferWindow returns the bytes that a positive Buffer lets a connection send per round trip.
+func (t *TCP) BufferWindow() float64 { return float64(t.maxInFlight()) }
+
+// LossWindow estimates the bytes that a positive Loss lets a connection send per round trip in the long run. CUBIC
+// is as fast as Reno, or faster if round trips are long and losses rare (RFC 9438, section 5.1).
+func (t *TCP) LossWindow(rtt time.Duration) float64 {
+	cubicWindow := math.Pow(cubicC*(3+cubicBeta)/(4*(1-cubicBeta)), 0.25) * math.Pow(rtt.Seconds()/t.Loss, 0.75)
+	return SegmentSize * max(t.meanWindow(), cubicWindow)
+}
+
 func segmentsOf(size int) float64 { return math.Ceil(float64(size) / SegmentSize) }
 
 // sender is the TCP state of a pipe, whose mutex guards it. Acknowledgments are not packets and take no

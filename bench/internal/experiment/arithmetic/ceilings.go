@@ -3,39 +3,230 @@ package arithmetic
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 
-	"raftlab/bench/internal/experiment/variant"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/param"
+	"raftlab/internal/humanize"
+	"raftlab/internal/shaper"
 )
 
-// Of returns all that follows from a variant of raftkv.
-func Of(s *variant.Spec) results.Arithmetic {
-	var a results.Arithmetic
-	if s.Load.PutRatio() < 1 || s.Cluster.Nodes == 1 {
-		return a
+// limits is a list of ceilings.
+type limits []results.Ceiling
+
+// add adds a ceiling, unless a term of its formula was unlimited or unknown, which makes it infinite or NaN.
+func (l *limits) add(key string, opsPerS float64, basis string) {
+	if opsPerS < math.Inf(1) {
+		*l = append(*l, results.Ceiling{Setting: key, OpsPerS: opsPerS, Basis: basis})
 	}
-	path := WritePath(s)
-	value := float64(MeanValueSize(&s.Load))
-	latency := 2*path.LinkDelay.Seconds() + path.DiskDelay.Seconds()
-	add := func(name string, opsPerS float64) {
-		a.Ceilings = append(a.Ceilings, results.Ceiling{Setting: name, OpsPerS: opsPerS, Basis: fmt.Sprint(value)})
+}
+
+func (l limits) lowest() float64 {
+	lowest := math.Inf(1)
+	for _, c := range l {
+		lowest = min(lowest, c.OpsPerS)
 	}
-	if path.LinkBandwidth > 0 {
-		add(param.LinkBandwidth.Name, float64(path.LinkBandwidth)/value)
-		latency += value / float64(path.LinkBandwidth)
+	return lowest
+}
+
+// ceilings returns the lowest ceiling of each setting that has one, beginning with the lowest of all.
+func (m *model) ceilings() []results.Ceiling {
+	var all limits
+	var followers []limits
+	if m.writes > 0 {
+		for i := range m.followers {
+			followers = append(followers, m.followerLimits(&m.followers[i]))
+		}
+		all = m.quorumLimits(followers)
 	}
-	if path.LinkDelay > 0 {
-		add("tcp-buffer", float64(path.TCPBuffer)*7/8/value/(2*path.LinkDelay.Seconds()))
+	all = slices.Concat(all, m.interfaceLimits(followers), m.clientLimits())
+
+	slices.SortStableFunc(all, func(a, b results.Ceiling) int { return cmp.Compare(a.OpsPerS, b.OpsPerS) })
+	seen := map[string]bool{}
+	return slices.DeleteFunc(all, func(c results.Ceiling) bool {
+		isRepeated := seen[c.Setting]
+		seen[c.Setting] = true
+		return isRepeated
+	})
+}
+
+// quorumLimits returns the limits of the slowest node that the fastest quorum needs, and those of the leader if
+// every quorum needs it.
+func (m *model) quorumLimits(followers []limits) limits {
+	leader := m.diskLimits(&m.leader, m.perProposal())
+	slowness := func(l limits) float64 { return -l.lowest() }
+	switch {
+	case m.quorum == 0:
+		return leader
+	case m.appliesEarly():
+		return nthLowest(append([]limits{leader}, followers...), m.quorum+1, slowness)
 	}
-	if path.AppendCount > 0 && path.DiskDelay > 0 && path.RaftLoop == param.LoopSerial.Value {
-		add(param.AppendCount.Name, float64(path.AppendCount)/path.DiskDelay.Seconds())
+	return append(leader, nthLowest(slices.Clone(followers), m.quorum, slowness)...)
+}
+
+// addWrites adds a ceiling on the writes, of which each second has room for a number.
+func (m *model) addWrites(l *limits, key string, writesPerS float64, basis string) {
+	if m.writes < 1 {
+		basis += ", with " + humanize.Percent(m.writes) + " writes"
 	}
-	if latency > 0 && s.Load.Rate == 0 {
-		add(param.Clients.Name, float64(s.Load.Clients)/latency)
+	l.add(key, writesPerS/m.writes, basis)
+}
+
+// diskLimits returns the limits of a node's disk. perFsync is what one fsync covers in a serial loop.
+func (m *model) diskLimits(n *member, perFsync count) (l limits) {
+	if n.DiskBandwidth > 0 {
+		bandwidth, snapshots := float64(n.DiskBandwidth), SnapshotShare(m.Spec, &n.Config)
+		m.addWrites(&l, m.key(param.DiskBandwidth.Name, n), bandwidth*(1-snapshots)/m.write,
+			fmt.Sprintf("%s per write at %s, of which snapshots take %s",
+				humanize.Bytes(m.write), humanize.Bandwidth(bandwidth), humanize.Percent(snapshots)))
 	}
-	a.MinLatency.Seconds = latency
-	slices.SortFunc(a.Ceilings, func(x, y results.Ceiling) int { return cmp.Compare(x.OpsPerS, y.OpsPerS) })
-	return a
+	if n.isSerial() && n.DiskDelay > 0 && !m.paces() {
+		fsync := n.fsync(perFsync.writes * m.write)
+		m.addWrites(&l, m.key(perFsync.setting, &m.leader), perFsync.writes/fsync,
+			formatCount(perFsync.writes, "write")+" per fsync of "+formatTime(fsync))
+	}
+	return l
+}
+
+// followerLimits returns the limits on the writes that a follower can keep up with.
+func (m *model) followerLimits(f *member) limits {
+	l := m.diskLimits(f, m.perAppend())
+	size := m.onWire(m.write)
+	for _, p := range m.pipes(f) {
+		basis := p.basis
+		if p.isBandwidth {
+			basis = humanize.Bytes(size) + " per write at " + basis
+		}
+		m.addWrites(&l, p.key, p.bytesPerS/size, basis)
+	}
+	if m.paces() || f.roundTrip()+f.DiskDelay.Seconds() == 0 {
+		return l
+	}
+
+	// An append is in flight until the follower has synced it.
+	writes := m.perAppend().writes
+	appends, name := m.appendsInFlight()
+	period := f.roundTrip() + m.sendTime(f, writes*m.write) + f.fsync(writes*m.write)
+	m.addWrites(&l, m.key(name, &m.leader), appends*writes/period, fmt.Sprintf("%s of %s, in flight for %s",
+		formatCount(appends, "append"), formatCount(writes, "write"), formatTime(period)))
+
+	if m.isUnary() && f.roundTrip() > 0 {
+		writes, key := m.perUnaryRPC(f)
+		period := f.roundTrip() + m.sendTime(f, writes*m.write)
+		m.addWrites(&l, key, writes/period, humanize.Bytes(writes*m.write)+" per unary RPC of "+formatTime(period))
+	}
+	return l
+}
+
+// appendsInFlight returns how many full appends a follower may have in flight, and the setting that limits them.
+func (m *model) appendsInFlight() (float64, string) {
+	// Raft sends until the limit is reached, so the last append exceeds it. It counts no framing.
+	byBytes := math.Ceil(float64(m.leader.InflightBytes) / (m.perAppend().writes * m.item))
+	if byCount := float64(m.leader.InflightMessages); byCount <= byBytes {
+		return byCount, param.InflightMessages.Name
+	}
+	return byBytes, param.InflightBytes.Name
+}
+
+// perUnaryRPC returns the most writes that an RPC to a follower carries on average, and the key that limits them.
+func (m *model) perUnaryRPC(f *member) (float64, string) {
+	size, key := m.frameSize(f)
+	writes := float64(size) / m.write
+	switch hasOneSize := int(LargestValue(&m.Load)) == MeanValueSize(&m.Load); {
+	case m.packs() || !hasOneSize: // entries differ, so some may fill their last fragment
+	case writes < 1:
+		writes = 1 / math.Ceil(1/writes)
+	default:
+		writes = math.Floor(writes)
+	}
+	if perAppend := m.perAppend(); perAppend.writes < writes { // the transport merges appends only up to their limits
+		return perAppend.writes, m.key(perAppend.setting, &m.leader)
+	}
+	return writes, key
+}
+
+// pipe is a limit on the bytes that one connection carries.
+type pipe struct {
+	key         string
+	bytesPerS   float64
+	basis       string
+	isBandwidth bool // as opposed to a window
+}
+
+// pipes returns the limits of a connection from the leader to a follower.
+func (m *model) pipes(f *member) (pipes []pipe) {
+	linkKey := func(name string) string { return m.key(name, f, &m.leader) }
+	if bandwidth := float64(f.link.LinkBandwidth); bandwidth > 0 {
+		pipes = append(pipes, pipe{linkKey(param.LinkBandwidth.Name), bandwidth, humanize.Bandwidth(bandwidth), true})
+	}
+	if f.roundTrip() == 0 {
+		return pipes
+	}
+	addWindow := func(key string, bytes float64) {
+		basis := humanize.Bytes(bytes) + " per round trip of " + formatTime(f.roundTrip())
+		pipes = append(pipes, pipe{key: key, bytesPerS: bytes / f.roundTrip(), basis: basis})
+	}
+	tcp := shaper.TCP{Loss: float64(f.link.LinkLoss), Buffer: int64(f.link.TCPBuffer)}
+	if tcp.Buffer > 0 {
+		addWindow(linkKey(param.TCPBuffer.Name), tcp.BufferWindow())
+	}
+	if tcp.Loss > 0 {
+		addWindow(linkKey(param.LinkLoss.Name), tcp.LossWindow(2*f.link.LinkDelay))
+	}
+	// grpc-go returns a window in steps of just over a quarter, of which three fit. No formula gives a dynamic one.
+	if f.GRPCWindow > 0 {
+		addWindow(m.key(param.GRPCWindow.Name, f), float64(f.GRPCWindow)*3/4)
+	}
+	return pipes
+}
+
+// interfaceLimits returns the limits of the nodes' interfaces, given those of each follower.
+func (m *model) interfaceLimits(followers []limits) (l limits) {
+	if m.Load.ScanRatio > 0 { // the size of a response depends on where its scan starts
+		return nil
+	}
+	servers := m.readServers()
+	response := m.reads * float64(MeanValueSize(&m.Load)) / float64(len(servers))
+	add := func(n *member, bandwidth, bytes float64, purpose string) {
+		if n.NICBandwidth > 0 {
+			l.add(m.key(param.NICBandwidth.Name, n), bandwidth/bytes,
+				humanize.Bytes(bytes)+" per operation"+purpose+" at "+humanize.Bandwidth(bandwidth))
+		}
+	}
+	var leaderResponse float64
+	for _, n := range servers {
+		if n == &m.leader {
+			leaderResponse = response
+		} else {
+			add(n, float64(n.NICBandwidth), response, "")
+		}
+	}
+
+	// The leader sends each write to each follower. One that the quorum can do without takes only what it can.
+	slices.SortFunc(followers, func(a, b limits) int { return cmp.Compare(a.lowest(), b.lowest()) })
+	bandwidth, perFollower := float64(m.leader.NICBandwidth), m.writes*m.onWire(m.write)
+	bytes := func() float64 { return float64(len(followers))*perFollower + leaderResponse }
+	for len(followers) > m.quorum && followers[0].lowest() < bandwidth/bytes() {
+		bandwidth -= followers[0].lowest() * perFollower
+		followers = followers[1:]
+	}
+	var purpose string
+	if len(followers) > 0 {
+		purpose = " for " + humanize.Plural(len(followers), "follower")
+	}
+	add(&m.leader, bandwidth, bytes(), purpose)
+	return l
+}
+
+// readServers returns the nodes to which the clients send reads.
+func (m *model) readServers() (servers []*member) {
+	for _, id := range readServers(m.Spec) {
+		if id == m.leader.id {
+			servers = append(servers, &m.leader)
+		} else {
+			servers = append(servers, &m.followers[id-m.leader.id-1])
+		}
+	}
+	return servers
 }

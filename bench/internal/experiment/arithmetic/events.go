@@ -1,0 +1,136 @@
+package arithmetic
+
+import (
+	"fmt"
+	"math"
+	"slices"
+
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/eventscript"
+	"raftlab/internal/humanize"
+)
+
+// joiningNode stands for the ID of a node that an event adds, which no per-node key names.
+const joiningNode = 0
+
+// catchUp returns the time of a snapshot and of the longest RPC, each for the follower that takes the longest.
+func (m *model) catchUp() (snapshot, longestRPC results.Estimate) {
+	var receivers []member
+	if m.Events.Has(eventscript.Action.AddsNode) {
+		receivers = append(receivers, m.member(joiningNode))
+	}
+	if m.Events.Has(func(a eventscript.Action) bool { return !a.AddsNode() }) {
+		receivers = append(receivers, m.followers...)
+	}
+	longer := func(longest *results.Estimate, e results.Estimate) {
+		if e.Seconds > longest.Seconds {
+			*longest = e
+		}
+	}
+	for i := range receivers {
+		f := &receivers[i]
+		sending := m.snapshotTransfer(f)
+		longer(&snapshot, m.withSaving(f, sending))
+		if m.isUnary() {
+			longer(&longestRPC, m.longestUnaryRPC(f))
+		} else {
+			longer(&longestRPC, results.Estimate{Seconds: sending.Seconds, Basis: "a snapshot's stream: " + sending.Basis})
+		}
+	}
+	return snapshot, longestRPC
+}
+
+func (m *model) storeSize() float64 { return float64(m.Load.Keys) * m.item }
+
+// narrowest returns the lowest limit on the bytes that the leader sends to a follower. It may be infinite.
+func (m *model) narrowest(f *member) pipe {
+	pipes := append(m.pipes(f), pipe{bytesPerS: math.Inf(1)})
+	if nic := float64(m.leader.NICBandwidth); nic > 0 {
+		pipes = append(pipes, pipe{bytesPerS: nic, basis: humanize.Bandwidth(nic)})
+	}
+	return nthLowest(pipes, 1, func(p pipe) float64 { return p.bytesPerS })
+}
+
+// sending returns the time in which the narrowest limit lets a number of bytes pass.
+func (m *model) sending(f *member, bytes float64) results.Estimate {
+	p, size := m.narrowest(f), m.onWire(bytes)
+	return results.Estimate{Seconds: size / p.bytesPerS, Basis: humanize.Bytes(size) + " at " + p.basis}
+}
+
+// unaryRPC returns the time of an RPC with a number of bytes.
+func (m *model) unaryRPC(f *member, bytes float64) results.Estimate {
+	// The time at a window's limit includes its round trips.
+	byWindow := m.sending(f, bytes)
+	rpc := steps{{"round trip", f.roundTrip()}, {"transfer of " + humanize.Bytes(m.onWire(bytes)), m.sendTime(f, bytes)}}
+	if byWindow.Seconds > rpc.total() {
+		return byWindow
+	}
+	return rpc.estimate()
+}
+
+// snapshotTransfer returns the time in which a follower receives the store.
+func (m *model) snapshotTransfer(f *member) results.Estimate {
+	size := m.storeSize()
+	rate := float64(m.leader.SnapshotRate)
+	bounds := []results.Estimate{m.sending(f, size), {
+		Seconds: transfer(size, m.leader.SnapshotRate),
+		Basis:   humanize.Bytes(size) + " at " + humanize.Bandwidth(rate),
+	}}
+	if m.isUnary() {
+		chunk := m.snapshotChunk(f)
+		rpc := m.unaryRPC(f, chunk).Seconds
+		bounds = append(bounds, results.Estimate{
+			Seconds: size / chunk * rpc,
+			Basis:   fmt.Sprintf("%s at %s per unary RPC of %s", humanize.Bytes(size), humanize.Bytes(chunk), formatTime(rpc)),
+		})
+	}
+	return nthLowest(bounds, len(bounds), func(e results.Estimate) float64 { return e.Seconds })
+}
+
+func (m *model) snapshotChunk(f *member) float64 {
+	return min(float64(m.leader.ChunkSize), float64(f.MaxMessageSize), m.storeSize())
+}
+
+// withSaving adds the time in which a follower writes a snapshot to its disk, once it has all of it.
+func (m *model) withSaving(f *member, sending results.Estimate) results.Estimate {
+	if f.DiskBandwidth == 0 {
+		return sending
+	}
+	bases := []string{humanize.Bytes(m.storeSize()) + " to a disk of " + humanize.Bandwidth(float64(f.DiskBandwidth))}
+	if sending.Seconds > 0 {
+		bases = slices.Insert(bases, 0, sending.Basis)
+	}
+	return results.Estimate{Seconds: sending.Seconds + transfer(m.storeSize(), f.DiskBandwidth), Basis: humanize.List(bases)}
+}
+
+// longestUnaryRPC returns the time of a chunk of a snapshot, or of one that a backlog of writes fills.
+func (m *model) longestUnaryRPC(f *member) results.Estimate {
+	size := m.snapshotChunk(f)
+	if m.writes > 0 {
+		frame, _ := m.frameSize(f)
+		size = max(size, min(float64(frame), m.perAppend().writes*m.write))
+	}
+	return m.unaryRPC(f, size)
+}
+
+// retainedLog returns how long the leader keeps a write. A closed loop is taken to run at its lowest ceiling.
+func (m *model) retainedLog(ceilings limits) results.Estimate {
+	rate := ceilings.lowest()
+	if m.Load.Rate > 0 {
+		rate = min(rate, m.Load.Rate)
+	}
+	rate *= m.writes
+	if m.writes == 0 || math.IsInf(rate, 1) {
+		return results.Estimate{}
+	}
+	at := " at " + humanize.Count(rate) + " writes/s"
+	size, entries := float64(m.leader.LogRetention), float64(m.leader.LogRetentionEntries)
+	if size/m.write < entries {
+		return results.Estimate{Seconds: size / m.write / rate, Basis: humanize.Bytes(size) + at + " of " + humanize.Bytes(m.write)}
+	}
+	basis := humanize.Count(entries) + " entries" + at
+	if m.packs() {
+		basis += ", or longer if they share entries"
+	}
+	return results.Estimate{Seconds: entries / rate, Basis: basis}
+}
