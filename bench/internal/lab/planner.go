@@ -54,9 +54,13 @@ func (p *Planner) CheckMemory() error {
 			if s.Load.InsertRatio > 0 && s.Load.Rate > 0 {
 				remedy += ", or limit the inserts with a lower rate or a shorter --duration"
 			}
+			subject := humanize.Plural(s.Cluster.Nodes, "node")
+			if len(p.matrix.Variants) > 1 {
+				subject = v.Name + ": " + subject
+			}
 			return results.Usagef(
-				"%s: %s need about %d MiB of memory, but only %d MiB are available on this machine or container; %s",
-				v.Name, humanize.Plural(s.Cluster.Nodes, "node"), required>>20, p.memory>>20, remedy)
+				"%s need about %d MiB of memory, but only %d MiB are available on this machine or container; %s",
+				subject, required>>20, p.memory>>20, remedy)
 		}
 	}
 	return nil
