@@ -1,6 +1,7 @@
 package results
 
 import (
+	"reflect"
 	"slices"
 
 	"raftlab/bench/internal/results/eventscript"
@@ -11,6 +12,14 @@ import (
 
 // Explanation describes a run whose variants were generated, each by changing something in its baseline.
 type Explanation struct {
+	// Arithmetic is what follows from the settings of the baseline.
+	Arithmetic Arithmetic `json:"arithmetic,omitzero"`
+	// SingleTrials are the trials of the screening: that of the baseline, and then the others from the best to the worst.
+	SingleTrials []SingleTrial `json:"single_trials,omitempty"`
+	// Unfinished says why the screening has not led to a comparison, or is empty if it has. An unfinished run has only
+	// the baseline and its trial, or else the round that found a consistency violation.
+	Unfinished string `json:"unfinished,omitempty"`
+
 	// Tried names the settings that the screening has changed, whether or not they have a variant.
 	Tried []string `json:"tried"`
 	// Unconfirmed holds the new values of each change that looked promising in the screening, but has no
@@ -22,6 +31,25 @@ type Explanation struct {
 
 // HasTried reports whether the screening has changed the named setting. e may be nil.
 func (e *Explanation) HasTried(name string) bool { return e != nil && slices.Contains(e.Tried, name) }
+
+// HasFindings reports whether the run has something to report even if it has no trial of its own. e may be nil.
+func (e *Explanation) HasFindings() bool {
+	return e != nil && (len(e.SingleTrials) > 0 || !reflect.ValueOf(e.Arithmetic).IsZero())
+}
+
+// SingleTrial is what one trial of a screening has shown. It has no confidence interval, so it confirms nothing.
+type SingleTrial struct {
+	// Params holds the new values of a change, and Role is that of its [Change]. The baseline has neither.
+	Params map[string]string `json:"params,omitempty"`
+	Role   setting.Role      `json:"role,omitempty"`
+	// Metric is the key of the metric by which the trial was judged.
+	Metric string `json:"metric"`
+	// Value is in the unit of that metric, or 0 if the trial has none. IsBound reports that the true value may be worse.
+	Value   float64 `json:"value,omitempty"`
+	IsBound bool    `json:"bound,omitempty"`
+	// Effect compares a change with the baseline, in the words that the screening printed: "throughput -41%".
+	Effect string `json:"effect,omitempty"`
+}
 
 // Change says how a generated variant differs from its baseline. Its new values are [Variant.Params].
 type Change struct {

@@ -29,6 +29,15 @@ func (l List) Label(change param.Key, config map[string]string) string {
 	return strings.Join(labels, " ")
 }
 
+// NameOf returns what a user calls the setting with the given key in a configuration: the name of its option with
+// the nodes of the key, such as "MaxInflightMsgs@1", or else the key.
+func (l List) NameOf(key string, config map[string]string) string {
+	if o, _ := l.For(key, config); o.Name != "" {
+		return o.Name + strings.TrimPrefix(key, setting.NameOf(key))
+	}
+	return key
+}
+
 // Instruction words such a change as an imperative in lowercase: "raise MaxAppendEntries from 64 to 256", or
 // "use chunking=fragment in your transport".
 func (l List) Instruction(change param.Key, config map[string]string) string {
@@ -73,7 +82,7 @@ func (l List) steps(change param.Key, config map[string]string) []step {
 	var named []string
 	for _, f := range change {
 		o, _ := l.For(f.Name, changed)
-		name := o.Name + strings.TrimPrefix(f.Name, setting.NameOf(f.Name)) // a key may name some nodes
+		name := l.NameOf(f.Name, changed)
 		switch source := param.MapsTo(f.Name); {
 		case reliesOnSplitting(f, changed):
 			steps = append(steps, step{label: f.Flag()})
