@@ -40,7 +40,9 @@ type jsonDocument struct {
 	Overall   *jsonResult          `json:"overall,omitempty"`
 	Loads     []answer.GateRow     `json:"loads,omitempty"` // the rows of a gate
 	Screening *results.Explanation `json:"screening,omitempty"`
-	Warnings  []jsonWarning        `json:"warnings"`
+	// ArithmeticNotes go with the arithmetic in Screening.
+	ArithmeticNotes []string      `json:"arithmetic_notes,omitempty"`
+	Warnings        []jsonWarning `json:"warnings"`
 }
 
 type jsonResult struct {
@@ -95,6 +97,7 @@ func newJSONDocument(r *report.Report) jsonDocument {
 		Results:    []jsonResult{},
 		Warnings:   []jsonWarning{},
 	}
+	out.ArithmeticNotes = r.Findings.ArithmeticNotes
 	for i, result := range r.Answer.Results {
 		out.Results = append(out.Results, newJSONResult(r, result, r.Findings.Conclusion(i).Statement()))
 	}

@@ -3,6 +3,7 @@ package findings
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
@@ -39,6 +40,27 @@ const foreignElection = "These results may not apply to your software: the basel
 
 // OfExplanation words the run of --explain.
 func OfExplanation(r *report.Report) report.Findings {
+	var f report.Findings
+	if isUnconfirmed(r.Run) {
+		f = ofUnconfirmed(r)
+	} else {
+		f = ofConfirmation(r)
+	}
+	gaps := describeGaps(r)
+	f.ArithmeticNotes = append(arithmeticNotes(r.Run), gaps...)
+	f.Sections = []doc.Section{
+		ArithmeticSection(r.Run),
+		{Detail: doc.Brief, Blocks: doc.Paragraphs(gaps...)},
+		{Detail: doc.Brief, Blocks: []doc.Block{singleTrialsTable(r, maxBriefSingleTrials)}},
+	}
+	f.Lead = doc.InFull(slices.Concat(
+		f.Lead.Blocks, arithmeticBlocks(r.Run, f.ArithmeticNotes), []doc.Block{singleTrialsTable(r, math.MaxInt)},
+	)...)
+	return f
+}
+
+// ofConfirmation words the comparison of the changes that a screening has selected.
+func ofConfirmation(r *report.Report) report.Findings {
 	result := &r.Answer.Results[0]
 	f := newFindings(r, func(*answer.Result) string { return Conclude(r, result) })
 	if result.Remedy != "" {

@@ -47,11 +47,16 @@ func (s *screening) shorteningAdvice() string {
 
 // describeTrial says what the only trial of a change has shown: "batching=none: throughput -41% (one trial)".
 func describeTrial(run *results.Run, v *results.Variant) string {
+	return run.LabelOfChange(v.Key(run.Experiment.Axes...)) + ": " + describeEffect(run, v) + " (one trial)"
+}
+
+// describeEffect compares the only trial of a change with that of the baseline: "throughput -41%".
+func describeEffect(run *results.Run, v *results.Variant) string {
 	effect := describeSpeedups(analysis.New(run).Speedups(v.ID))
 	if run.AvoidsElections(v) {
 		effect += ", no election"
 	}
-	return run.LabelOfChange(v.Key(run.Experiment.Axes...)) + ": " + effect + " (one trial)"
+	return effect
 }
 
 // describeSpeedups words a result of [analysis.Analyzer.Speedups]. It mentions the secondary one only if that

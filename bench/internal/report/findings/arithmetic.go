@@ -1,0 +1,148 @@
+package findings
+
+import (
+	"fmt"
+	"slices"
+
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/doc"
+	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/param"
+	"raftlab/internal/humanize"
+)
+
+// ArithmeticID is the ID of the [ArithmeticSection].
+const ArithmeticID = "arithmetic"
+
+const (
+	arithmeticHeading = "By arithmetic"
+	// maxShownCeilings leaves room for the limit, and for the two that would follow if it were raised.
+	maxShownCeilings = 3
+	// minAgreement is the share of its estimated speed that a baseline reaches if the formulas cover what limits it.
+	// They are meant to be right within a quarter.
+	minAgreement = 0.75
+)
+
+// ArithmeticSection returns the brief form of what follows from the settings of a run of --explain. It needs no trial,
+// and is empty if no formula applies.
+func ArithmeticSection(run *results.Run) doc.Section {
+	return doc.Section{ID: ArithmeticID, Detail: doc.Brief, Blocks: arithmeticBlocks(run, arithmeticNotes(run))}
+}
+
+// arithmeticBlocks returns the tables of the arithmetic, followed by some notes.
+func arithmeticBlocks(run *results.Run, notes []string) []doc.Block {
+	return append([]doc.Block{ceilingsTable(run), timesTable(run)}, doc.Paragraphs(notes...)...)
+}
+
+// ceilingsTable has the lowest limits on the throughput. For an open loop, it adds the share that the rate uses.
+func ceilingsTable(run *results.Run) doc.Table {
+	t := doc.Table{Columns: slices.Concat(
+		doc.TextColumns(arithmeticHeading), doc.NumberColumns("ops/s", "used"), doc.TextColumns(""),
+	)}
+	var names []string
+	for _, c := range run.Experiment.Explanation.Arithmetic.Ceilings {
+		name := nameOfCeiling(run, c)
+		if slices.Contains(names, name) { // one option may stand for several settings
+			continue
+		}
+		used := ""
+		if rate := run.Variants[0].Rate(); rate > 0 {
+			used = formatShare(rate / c.OpsPerS)
+		}
+		t.AddRow(name, humanize.Count(c.OpsPerS), used, c.Basis)
+		if names = append(names, name); len(names) == maxShownCeilings {
+			break
+		}
+	}
+	t.DropEmptyColumns()
+	return t
+}
+
+// formatShare is like [humanize.Percent], but does not round a share to nothing.
+func formatShare(share float64) string {
+	const minShare = 0.001
+	if share < minShare {
+		return "<" + humanize.Percent(minShare)
+	}
+	return humanize.Percent(share)
+}
+
+// nameOfCeiling names a limit in the terms of the user's software. Its basis has the value, except for the clients.
+func nameOfCeiling(run *results.Run, c results.Ceiling) string {
+	baseline := &run.Variants[0]
+	if c.Setting == param.Clients.Name {
+		return baseline.Field(c.Setting).Flag()
+	}
+	return results.OptionsOf(run.Presets).NameOf(c.Setting, baseline.Config)
+}
+
+// timesTable has the estimates that are durations.
+func timesTable(run *results.Run) doc.Table {
+	a := &run.Experiment.Explanation.Arithmetic
+	t := doc.Table{Columns: slices.Concat(
+		doc.TextColumns(arithmeticHeading), doc.NumberColumns("time"), doc.TextColumns(""),
+	)}
+	add := func(name string, e results.Estimate) {
+		if e.Seconds > 0 {
+			t.AddRow(name, formatEstimate(e), e.Basis)
+		}
+	}
+	if run.Variants[0].Rate() > 0 { // a closed loop has it in the limit of its clients
+		add("lowest latency", a.MinLatency)
+	}
+	add("snapshot", a.Snapshot)
+	add("retained log", a.RetainedLog)
+	add("longest RPC", a.LongestRPC)
+	return t
+}
+
+func formatEstimate(e results.Estimate) string { return humanize.Latency(e.Seconds * 1e9) }
+
+// arithmeticNotes says what follows from the tables of the arithmetic. It returns nil if they are empty.
+func arithmeticNotes(run *results.Run) []string {
+	if len(ceilingsTable(run).Rows)+len(timesTable(run).Rows) == 0 {
+		return nil
+	}
+	var notes []string
+	a := &run.Experiment.Explanation.Arithmetic
+	if a.RetainedLog.Seconds > 0 && a.Snapshot.Seconds > a.RetainedLog.Seconds {
+		notes = append(notes, "A snapshot takes longer than the retained log lasts. "+
+			"Unless compaction waits for it, the follower may need one snapshot after another.")
+	}
+	if a.LongestRPC.Seconds > 0 {
+		notes = append(notes, fmt.Sprintf(
+			"The deadline of your RPCs must exceed %s. raftkv has none, so no trial shows a timeout.",
+			formatEstimate(a.LongestRPC)))
+	}
+	return append(notes, "These are estimates, and leave out the CPU.")
+}
+
+// describeGaps says where the simulated baseline is far slower than its arithmetic. Each sentence stands without the
+// tables, which a terminal may have shown long before.
+func describeGaps(r *report.Report) []string {
+	const decides = ". The simulation decides."
+	a := &r.Run.Experiment.Explanation.Arithmetic
+	baseline := &r.Summary.Variants[0]
+	isStopped := func(t *results.Trial) bool { return t.Stopped }
+	if !baseline.Worked() || slices.ContainsFunc(r.Run.TrialsOf(baseline.Variant.ID, results.TrialMeasured), isStopped) {
+		return nil
+	}
+
+	var gaps []string
+	ceiling, _ := a.MaxThroughput()
+	throughput := baseline.Metrics[results.MetricThroughput]
+	// Otherwise the throughput is what the user has asked for.
+	isSaturated := baseline.Variant.Rate() == 0 || baseline.Overloaded && !baseline.OutOfClients
+	if isSaturated && throughput.Center > 0 && throughput.Center < minAgreement*ceiling {
+		gaps = append(gaps, fmt.Sprintf("The baseline reaches only %s of the %s ops/s that %s allows by arithmetic",
+			formatShare(throughput.Center/ceiling), humanize.Count(ceiling), nameOfCeiling(r.Run, a.Ceilings[0]))+decides)
+	}
+	catchUp := baseline.Metrics[results.MetricCatchUp]
+	needsSnapshot := param.Events.Of(baseline.Variant.Config).SendsAllKeys()
+	if needsSnapshot && a.Snapshot.Seconds > 0 && a.Snapshot.Seconds < minAgreement*catchUp.Center {
+		gaps = append(gaps, fmt.Sprintf("The baseline's catch-up takes %s, but a snapshot only %s by arithmetic",
+			phrase.Estimate(results.MetricByKey(results.MetricCatchUp), catchUp), formatEstimate(a.Snapshot))+decides)
+	}
+	return gaps
+}
