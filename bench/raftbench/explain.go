@@ -3,26 +3,68 @@ package raftbench
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 
+	"raftlab/bench/internal/lab/bubble"
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/doc"
+	"raftlab/bench/internal/report/findings"
+	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/rundir"
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/explain"
 	"raftlab/internal/humanize"
 )
 
-const explainUsage = "find what would help the load by trying it. Each limit that the load reaches, each other " +
+const explainUsage = "print at once what limits the load by arithmetic, for a store of any size, and then " +
+	"find what would help the load by trying it. Each limit that the load reaches, each other " +
 	"strategy and each piece of emulated hardware gets one trial, and the best changes are then compared. " +
-	"It implies --topology simulated"
+	"If you interrupt it, it reports what is known so far. It implies --topology simulated"
+
+// explain is [preparedRun.measure] for --explain. It prints the arithmetic, screens changes, and compares the best.
+// Whatever ends it early, the record has what is known by then.
+func (p *preparedRun) explain(ctx context.Context, progress *progressPrinter) (*results.Run, error) {
+	arithmetic := doc.Document{Sections: []doc.Section{findings.ArithmeticSection(p.record.Unfinished(nil))}}
+	if arithmetic.Text() != "" {
+		_ = arithmetic.WriteText(progress.out) // like all progress, it must not stop the run
+		progress.Notify("")
+	}
+
+	var run *results.Run
+	err := p.screen(ctx, progress)
+	if err == nil {
+		run, err = p.measure(ctx, progress)
+	} else {
+		run = p.record.Unfinished(err)
+		err = cmp.Or(p.config.Dir.WriteRun(run), err) // the record has the reason, but nothing says that it is lost
+		p.config.Dir.Close()
+		if len(run.Violations()) > 0 { // finish reports them
+			return run, p.config.Dir.Err()
+		}
+	}
+	lacksMemory := p.memoryErr != nil || errors.Is(err, bubble.ErrOutOfMemory)
+	if lacksMemory && run.HasFindings() && p.config.Dir.Err() == nil {
+		err = study.Exitf(exitInconclusive, "%w", err)
+	}
+	return run, err
+}
 
 // screen replaces the prepared load with the comparison of the changes that promise to help it. Each round
 // of the screening is recorded below the directory of the run.
 func (p *preparedRun) screen(ctx context.Context, progress *progressPrinter) error {
+	if p.memoryErr != nil {
+		return p.memoryErr
+	}
 	defer progress.clear()
 	rounds := 0
 	dir := filepath.Join(p.config.Dir.Path, "screening")
 	execute := func(ctx context.Context, round *study.Runner) (err error) {
+		if err := p.config.Dir.WriteRun(p.record.Unfinished(nil)); err != nil { // in case this process is killed
+			return err
+		}
 		rounds++
 		observer := screeningObserver{Observer: progress, isQuiet: rounds > 1}
 		if rounds == 1 {
@@ -36,16 +78,28 @@ func (p *preparedRun) screen(ctx context.Context, progress *progressPrinter) err
 			return err
 		}
 		err = round.Execute(ctx, config, observer)
+		p.record.Add(round.Run)
 		return cmp.Or(checkViolations(round.Run), err)
 	}
 	comparison, err := explain.Screen(ctx, p.runner, execute, func(line string) { progress.Notify("  " + line) })
 	if err != nil {
-		progress.Notify("the screening did not finish, so there is no report; its trials are in " + dir)
-		p.config.Dir.Close()
+		if ctx.Err() == nil {
+			progress.Notify("the trials of the screening are in " + dir)
+		}
 		return err
 	}
+	p.record.CopyTo(comparison.Run)
 	p.runner = comparison
 	return nil
+}
+
+// withoutArithmetic returns a copy of a report for a reader who has seen what [preparedRun.explain] prints first.
+func withoutArithmetic(r *report.Report) *report.Report {
+	rest := *r
+	rest.Findings.Sections = slices.DeleteFunc(slices.Clone(r.Findings.Sections), func(s doc.Section) bool {
+		return s.ID == findings.ArithmeticID
+	})
+	return &rest
 }
 
 // screeningObserver follows one round of a screening.

@@ -14,11 +14,11 @@ import (
 )
 
 // finish saves the report of a run, and returns it with the error that determines the exit code.
-// runErr is the reason why the run ended early, if it did. The report is nil if no trial completed.
+// runErr is the reason why the run ended early, if it did. The report is nil if nothing is known.
 func finish(dir string, run *results.Run, verify bool, runErr error) (*report.Report, error) {
 	var r *report.Report
 	var saveErr error
-	if run.TrialsCompleted > 0 {
+	if run.TrialsCompleted > 0 || run.Experiment.Explanation.HasFindings() {
 		r = all.NewReport(dir, run)
 		saveErr = page.Save(r)
 	}
