@@ -250,4 +250,11 @@ func TestSingleTrialsKeepTheirBounds(t *testing.T) {
 		t.CensoredMetrics = []string{results.MetricCatchUp}
 	}))
 	assert.Contains(t, briefOf(t, reopen(t, record.Unfinished(nil))), "Unconfirmed change catch-up baseline at least 9 s")
+
+	load = runnerFor(t, "clients=8")
+	record = explain.NewRecord(load)
+	record.Add(measureChanges(t, load, 1, func(_ lab.Job, t *results.Trial) {
+		t.Utilization = results.Utilizations{{Resource: results.Resource{Kind: results.ResourceNodeCPU, Node: 1}, Busy: 1}}
+	}))
+	assert.Contains(t, briefOf(t, reopen(t, record.Unfinished(nil))), "Unconfirmed change ops/s baseline at most 1k")
 }
