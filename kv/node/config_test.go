@@ -260,12 +260,12 @@ func TestPackSize(t *testing.T) {
 		set  string // setting=value, separated by spaces
 		want setting.Size
 	}{
-		{"", maxPackSize},
+		{"", MaxPackSize},
 		{"batch-size=512KiB", 512 << 10},
 		{"append-size=4KiB", 4 << 10},
-		{"chunk-size=64KiB", maxPackSize},
-		{"max-message-size=1KiB", maxPackSize},
-		{"chunking=reactive max-message-size=64MiB", maxPackSize},
+		{"chunk-size=64KiB", MaxPackSize},
+		{"max-message-size=1KiB", MaxPackSize},
+		{"chunking=reactive max-message-size=64MiB", MaxPackSize},
 		{"chunking=raft chunk-size=64KiB", 32 << 10}, // same as append-size
 		{"append-size=1", packOverhead},
 	} {

@@ -10,6 +10,7 @@ import (
 	"raftlab/bench/internal/results/param"
 	"raftlab/internal/humanize"
 	"raftlab/internal/shaper"
+	"raftlab/kv/node"
 )
 
 // limits is a list of ceilings.
@@ -121,8 +122,8 @@ func (m *model) followerLimits(f *member) limits {
 
 // appendsInFlight returns how many full appends a follower may have in flight, and the setting that limits them.
 func (m *model) appendsInFlight() (float64, string) {
-	// Raft sends until the limit is reached, so the last append exceeds it. It counts no framing.
-	byBytes := math.Ceil(float64(m.leader.InflightBytes) / (m.perAppend().writes * m.item))
+	// Raft sends until the limit is reached, so the last append exceeds it. It does not count its own framing.
+	byBytes := math.Ceil(float64(m.leader.InflightBytes) / (m.perAppend().writes * (m.write - raftFraming)))
 	if byCount := float64(m.leader.InflightMessages); byCount <= byBytes {
 		return byCount, param.InflightMessages.Name
 	}
@@ -133,8 +134,10 @@ func (m *model) appendsInFlight() (float64, string) {
 func (m *model) perUnaryRPC(f *member) (float64, string) {
 	size, key := m.frameSize(f)
 	writes := float64(size) / m.write
-	switch hasOneSize := int(LargestValue(&m.Load)) == MeanValueSize(&m.Load); {
-	case m.packs() || !hasOneSize: // entries differ, so some may fill their last fragment
+	// Writes share an entry only if they wait for each other, and entries that are cut can fill every fragment.
+	sharesEntries := m.packs() && (m.gathers() || m.leader.loopWaits())
+	switch {
+	case !m.hasOneSize(), sharesEntries && max(float64(size), 2*m.write) < node.MaxPackSize:
 	case writes < 1:
 		writes = 1 / math.Ceil(1/writes)
 	default:
@@ -174,9 +177,11 @@ func (m *model) pipes(f *member) (pipes []pipe) {
 	if tcp.Loss > 0 {
 		addWindow(linkKey(param.LinkLoss.Name), tcp.LossWindow(2*f.link.LinkDelay))
 	}
-	// grpc-go returns a window in steps of just over a quarter, of which three fit. No formula gives a dynamic one.
+	// grpc-go returns nothing until a frame completes a quarter of the window, so it holds back half a frame less than
+	// that on average. No formula gives a dynamic window.
+	const http2FrameSize = 16 << 10
 	if f.GRPCWindow > 0 {
-		addWindow(m.key(param.GRPCWindow.Name, f), float64(f.GRPCWindow)*3/4)
+		addWindow(m.key(param.GRPCWindow.Name, f), float64(f.GRPCWindow)*3/4+http2FrameSize/2)
 	}
 	return pipes
 }

@@ -1,13 +1,12 @@
 package arithmetic
 
 import (
-	"fmt"
 	"math"
-	"slices"
 
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/eventscript"
 	"raftlab/internal/humanize"
+	"raftlab/kv/setting"
 )
 
 // joiningNode stands for the ID of a node that an event adds, which no per-node key names.
@@ -30,7 +29,7 @@ func (m *model) catchUp() (snapshot, longestRPC results.Estimate) {
 	for i := range receivers {
 		f := &receivers[i]
 		sending := m.snapshotTransfer(f)
-		longer(&snapshot, m.withSaving(f, sending))
+		longer(&snapshot, sending)
 		if m.isUnary() {
 			longer(&longestRPC, m.longestUnaryRPC(f))
 		} else {
@@ -61,7 +60,10 @@ func (m *model) sending(f *member, bytes float64) results.Estimate {
 func (m *model) unaryRPC(f *member, bytes float64) results.Estimate {
 	// The time at a window's limit includes its round trips.
 	byWindow := m.sending(f, bytes)
-	rpc := steps{{"round trip", f.roundTrip()}, {"transfer of " + humanize.Bytes(m.onWire(bytes)), m.sendTime(f, bytes)}}
+	rpc := steps{
+		once("round trip", f.roundTrip()),
+		once(humanize.Bytes(m.onWire(bytes))+" in", m.sendTime(f, bytes)),
+	}
 	if byWindow.Seconds > rpc.total() {
 		return byWindow
 	}
@@ -71,17 +73,17 @@ func (m *model) unaryRPC(f *member, bytes float64) results.Estimate {
 // snapshotTransfer returns the time in which a follower receives the store.
 func (m *model) snapshotTransfer(f *member) results.Estimate {
 	size := m.storeSize()
-	rate := float64(m.leader.SnapshotRate)
-	bounds := []results.Estimate{m.sending(f, size), {
-		Seconds: transfer(size, m.leader.SnapshotRate),
-		Basis:   humanize.Bytes(size) + " at " + humanize.Bandwidth(rate),
-	}}
+	bounds := []results.Estimate{m.sending(f, size)}
+	for _, rate := range []setting.Rate{m.leader.SnapshotRate, f.DiskBandwidth} {
+		basis := humanize.Bytes(size) + " at " + humanize.Bandwidth(float64(rate))
+		bounds = append(bounds, results.Estimate{Seconds: transfer(size, rate), Basis: basis})
+	}
 	if m.isUnary() {
 		chunk := m.snapshotChunk(f)
 		rpc := m.unaryRPC(f, chunk).Seconds
 		bounds = append(bounds, results.Estimate{
 			Seconds: size / chunk * rpc,
-			Basis:   fmt.Sprintf("%s at %s per unary RPC of %s", humanize.Bytes(size), humanize.Bytes(chunk), formatTime(rpc)),
+			Basis:   humanize.Bytes(size) + " at " + humanize.Bytes(chunk) + " per unary RPC of " + formatTime(rpc),
 		})
 	}
 	return nthLowest(bounds, len(bounds), func(e results.Estimate) float64 { return e.Seconds })
@@ -89,18 +91,6 @@ func (m *model) snapshotTransfer(f *member) results.Estimate {
 
 func (m *model) snapshotChunk(f *member) float64 {
 	return min(float64(m.leader.ChunkSize), float64(f.MaxMessageSize), m.storeSize())
-}
-
-// withSaving adds the time in which a follower writes a snapshot to its disk, once it has all of it.
-func (m *model) withSaving(f *member, sending results.Estimate) results.Estimate {
-	if f.DiskBandwidth == 0 {
-		return sending
-	}
-	bases := []string{humanize.Bytes(m.storeSize()) + " to a disk of " + humanize.Bandwidth(float64(f.DiskBandwidth))}
-	if sending.Seconds > 0 {
-		bases = slices.Insert(bases, 0, sending.Basis)
-	}
-	return results.Estimate{Seconds: sending.Seconds + transfer(m.storeSize(), f.DiskBandwidth), Basis: humanize.List(bases)}
 }
 
 // longestUnaryRPC returns the time of a chunk of a snapshot, or of one that a backlog of writes fills.
@@ -126,7 +116,8 @@ func (m *model) retainedLog(ceilings limits) results.Estimate {
 	at := " at " + humanize.Count(rate) + " writes/s"
 	size, entries := float64(m.leader.LogRetention), float64(m.leader.LogRetentionEntries)
 	if size/m.write < entries {
-		return results.Estimate{Seconds: size / m.write / rate, Basis: humanize.Bytes(size) + at + " of " + humanize.Bytes(m.write)}
+		basis := humanize.Bytes(size) + at + " of " + humanize.Bytes(m.write)
+		return results.Estimate{Seconds: size / m.write / rate, Basis: basis}
 	}
 	basis := humanize.Count(entries) + " entries" + at
 	if m.packs() {

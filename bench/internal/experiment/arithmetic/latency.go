@@ -1,7 +1,6 @@
 package arithmetic
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -15,24 +14,31 @@ import (
 type step struct {
 	name    string
 	seconds float64
+	times   float64 // how often an operation takes it on average
 }
+
+func once(name string, seconds float64) step { return step{name: name, seconds: seconds, times: 1} }
 
 // steps follow each other.
 type steps []step
 
 func (s steps) total() (seconds float64) {
 	for _, step := range s {
-		seconds += step.seconds
+		seconds += step.times * step.seconds
 	}
 	return seconds
 }
 
-// String returns the sum as text: "round trip 2 ms + fsync 10 ms".
+// String returns the sum as text: "round trip 2 ms + 2 × fsync 10 ms".
 func (s steps) String() string {
 	var terms []string
 	for _, step := range s {
-		if step.seconds > 0 {
-			terms = append(terms, step.name+" "+formatTime(step.seconds))
+		switch term := step.name + " " + formatTime(step.seconds); {
+		case step.times*step.seconds == 0:
+		case step.times == 1:
+			terms = append(terms, term)
+		default:
+			terms = append(terms, humanize.Number(step.times)+" × "+term)
 		}
 	}
 	return strings.Join(terms, " + ")
@@ -52,10 +58,10 @@ func (m *model) minLatency() steps {
 	case m.reads == 0:
 		return m.writeLatency()
 	}
-	share := func(ratio float64, noun string, s steps) step {
-		return step{fmt.Sprintf("%s %s of %s:", humanize.Percent(ratio), noun, formatTime(s.total())), ratio * s.total()}
+	return steps{
+		{name: "write", seconds: m.writeLatency().total(), times: m.writes},
+		{name: "read", seconds: m.readLatency().total(), times: m.reads},
 	}
-	return steps{share(m.writes, "writes", m.writeLatency()), share(m.reads, "reads", m.readLatency())}
 }
 
 // luck returns the quantile of a random delay that the follower which completes the quorum has on average.
@@ -66,13 +72,18 @@ func (m *model) luckyRoundTrip(f *member) float64 {
 	return f.roundTrip() + 2*f.link.LinkJitter.Seconds()*(2*m.luck()-1)
 }
 
+// luckyFsync returns the delay of a follower's fsync if it is the one that completes the quorum.
+func (m *model) luckyFsync(f *member) float64 {
+	return shaper.NewLogNormal(f.DiskDelay, f.DiskDelayP99, 0, 0).Quantile(m.luck()).Seconds()
+}
+
 // writeLatency returns the steps of a write that waits for no other.
 func (m *model) writeLatency() steps {
 	path := steps{
-		{"client's round trip", 2 * m.Cluster.ClientDelayOf(m.leader.id).Seconds()},
-		{"linger", m.linger()},
+		once("client's round trip", 2 * m.Cluster.ClientDelayOf(m.leader.id).Seconds()),
+		once("linger", m.linger()),
 	}
-	own := steps{{"leader's fsync", m.leader.fsync(m.write)}}
+	own := steps{once("leader's fsync", m.leader.fsync(m.write))}
 	if m.quorum == 0 {
 		return append(path, own...)
 	}
@@ -80,15 +91,15 @@ func (m *model) writeLatency() steps {
 	var acks []steps
 	for i := range m.followers {
 		f := &m.followers[i]
-		roundTrips := step{"round trip", m.luckyRoundTrip(f)}
-		if perRPC, _ := m.perUnaryRPC(f); m.isUnary() && perRPC < 1 {
-			roundTrips = step{"unary round trips", roundTrips.seconds / perRPC}
+		roundTrips := once("round trip", m.luckyRoundTrip(f))
+		if m.isUnary() { // one for each fragment
+			perRPC, _ := m.perUnaryRPC(f)
+			roundTrips.times = max(1, 1/perRPC)
 		}
-		fsync := shaper.NewLogNormal(f.DiskDelay, f.DiskDelayP99, 0, 0).Quantile(m.luck()).Seconds()
 		acks = append(acks, steps{
 			roundTrips,
-			{"transfer", m.sendTime(f, m.write)},
-			{"fsync", fsync + transfer(m.write, f.DiskBandwidth)},
+			once("transfer", m.sendTime(f, m.write)),
+			once("fsync", m.luckyFsync(f) + transfer(m.write, f.DiskBandwidth)),
 		})
 	}
 	if m.appliesEarly() {
@@ -144,61 +155,9 @@ func (m *model) readLatency() steps {
 		}
 	}
 	return steps{
-		{"client's round trip", 2 * m.Cluster.ClientDelayOf(servers[0].id).Seconds()},
-		{"mean round trip to the leader", toLeader},
-		{"round of heartbeats", m.heartbeatRound()},
-		{"transfer", response},
+		once("client's round trip", 2 * m.Cluster.ClientDelayOf(servers[0].id).Seconds()),
+		once("mean round trip to the leader", toLeader),
+		once("round of heartbeats", m.heartbeatRound()),
+		once("transfer", response),
 	}
-}
-
-// clientLimits returns the ceiling of the number of clients, by Little's law.
-func (m *model) clientLimits() (l limits) {
-	cfg := &m.Load
-	cycle := m.minLatency()
-	if cfg.MaxClients > 0 || cycle == nil {
-		return nil
-	}
-	if cfg.Rate == 0 {
-		cycle = append(cycle, step{"think-time", cfg.ThinkTime.Seconds()})
-	}
-	for _, other := range m.turns() {
-		if other.total() > cycle.total() {
-			cycle = other
-		}
-	}
-	l.add(param.Clients.Name, float64(cfg.Clients)/cycle.total(),
-		fmt.Sprintf("each takes at least %s: %v", formatTime(cycle.total()), cycle))
-	return l
-}
-
-// turns returns lower bounds on the time between the operations of a client that follow from its waits for others.
-//
-// A disk serves all that is pending at once, and so does a unary RPC. The first client to arrive starts such a turn
-// alone, so the clients form two groups that wait for each other. With n turns in flight, there are n+1 groups.
-func (m *model) turns() (bounds []steps) {
-	clients := float64(m.Load.Clients)
-	if m.Client.Calls == param.CallsBatched.Value { // the clients arrive together
-		return nil
-	}
-	add := func(share float64, name string, inFlight, seconds, transfers float64) {
-		turns := min(clients, inFlight+1) / inFlight
-		bounds = append(bounds, steps{
-			{formatCount(share*turns, name) + " of " + formatTime(seconds) + ":", share * turns * seconds},
-			{"all clients' transfers", share * transfers},
-		})
-	}
-	rounds := float64(m.leader.InflightReadRounds)
-	if m.isUnary() {
-		rounds = 1
-	}
-	add(m.reads, "heartbeat round", rounds, m.heartbeatRound(), 0)
-
-	gathers := m.leader.Batching != param.BatchingNone.Value && m.leader.Batching != param.BatchingGreedy.Value
-	if gathers {
-		return bounds
-	}
-	if !m.appliesEarly() {
-		add(m.writes, "fsync", 1, m.leader.DiskDelay.Seconds(), transfer(clients*m.write, m.leader.DiskBandwidth))
-	}
-	return bounds
 }

@@ -37,8 +37,9 @@ func Of(s *variant.Spec) results.Arithmetic {
 
 // The fewest bytes that surround a key and its value, so that the ceilings are upper bounds.
 const (
-	commandFraming = 8                 // the kind of the command, and the tags and lengths of it, its key and its value
-	entryFraming   = kv.HeaderSize + 6 // the header, and the tags and numbers of the term, the index and the length
+	commandFraming = 8 // the kind of the command, and the tags and lengths of it, its key and its value
+	raftFraming    = 6 // the tags and numbers of an entry's term, index and length
+	entryFraming   = kv.HeaderSize + raftFraming
 )
 
 // model has the terms that the formulas share. Sizes are in bytes, and times in seconds.
@@ -112,6 +113,14 @@ func (m *model) packs() bool {
 	return m.leader.Packing == node.PackingPacked && m.leader.Batching != param.BatchingNone.Value
 }
 
+// gathers reports whether the clients or the leader hold writes back so that they are proposed together.
+func (m *model) gathers() bool {
+	isPrompt := m.leader.Batching == param.BatchingNone.Value || m.leader.Batching == param.BatchingGreedy.Value
+	return !isPrompt || m.Client.Calls == param.CallsBatched.Value
+}
+
+func (m *model) hasOneSize() bool { return int(LargestValue(&m.Load)) == MeanValueSize(&m.Load) }
+
 // paces reports whether the leader cuts writes into several entries, at a pace that no formula gives.
 func (m *model) paces() bool {
 	return m.leader.Chunking == param.ChunkingPaced.Value && LargestValue(&m.Load) >= m.leader.ChunkSize
@@ -158,7 +167,7 @@ func fewer(a, b count) count {
 func (m *model) fitting(limit setting.Size, name string) count {
 	writes := float64(limit) / m.write
 	switch {
-	case int(LargestValue(&m.Load)) == MeanValueSize(&m.Load):
+	case m.hasOneSize():
 		writes = max(1, math.Floor(writes))
 	case LargestValue(&m.Load) > limit: // the mean size says nothing about how many of the others fit
 		writes = math.Inf(1)
@@ -177,7 +186,11 @@ func (m *model) perProposal() count {
 
 // perAppend returns the most writes that an append holds.
 func (m *model) perAppend() count {
-	return fewer(m.fitting(m.leader.AppendSize, param.AppendSize.Name), m.byAppendCount())
+	size := m.leader.AppendSize
+	if m.packs() { // at least one entry's framing is left
+		size -= entryFraming
+	}
+	return fewer(m.fitting(size, param.AppendSize.Name), m.byAppendCount())
 }
 
 // byAppendCount returns the most writes that append-count admits.

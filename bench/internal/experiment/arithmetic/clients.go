@@ -1,0 +1,92 @@
+package arithmetic
+
+import (
+	"fmt"
+	"slices"
+
+	"raftlab/bench/internal/results/param"
+)
+
+// clientLimits returns the ceiling of the number of clients. By Little's law, that is their number divided by the
+// time from one operation of a client to its next.
+func (m *model) clientLimits() (l limits) {
+	cfg := &m.Load
+	alone := m.minLatency()
+	if cfg.MaxClients > 0 || alone == nil {
+		return nil
+	}
+	if cfg.Rate == 0 {
+		alone = append(alone, once(param.ThinkTime.Name, cfg.ThinkTime.Seconds()))
+	}
+	bounds := slices.Concat([]steps{alone}, m.readTurns(), m.writeTurns())
+	cycle := nthLowest(bounds, 1, func(s steps) float64 { return -s.total() })
+	l.add(param.Clients.Name, float64(cfg.Clients)/cycle.total(),
+		fmt.Sprintf("an operation takes at least %s (%v)", formatTime(cycle.total()), cycle))
+	return l
+}
+
+// turns returns how many turns an operation takes at a stage that serves all that is pending at once, such as a disk,
+// and has a number of turns in flight.
+//
+// The first client to arrive starts a turn alone, and the others wait for the next. So the clients split into groups
+// until the stage is always busy: there is one for each turn in flight, and one that waits.
+func (m *model) turns(inFlight float64) float64 {
+	return min(float64(m.Load.Clients), inFlight+1) / inFlight
+}
+
+// readTurns returns the lower bounds on the time of an operation that follow from the waits of reads for each other.
+func (m *model) readTurns() []steps {
+	if m.Client.Calls == param.CallsBatched.Value { // the clients arrive together
+		return nil
+	}
+	rounds := float64(m.leader.InflightReadRounds)
+	if m.isUnary() {
+		rounds = 1
+	}
+	return []steps{{{name: "round of heartbeats", seconds: m.heartbeatRound(), times: m.reads * m.turns(rounds)}}}
+}
+
+// writeTurns is like readTurns for writes.
+func (m *model) writeTurns() (bounds []steps) {
+	if m.gathers() {
+		return nil
+	}
+	add := func(name string, seconds, times float64) {
+		bounds = append(bounds, steps{{name: name, seconds: seconds, times: m.writes * times}})
+	}
+	clients, fsync := float64(m.Load.Clients), m.leader.DiskDelay.Seconds()
+	if !m.appliesEarly() {
+		bounds = append(bounds, steps{
+			{name: "fsync", seconds: fsync, times: m.writes * m.turns(1)},
+			{name: "write to the disk", seconds: transfer(m.write, m.leader.DiskBandwidth), times: m.writes * clients},
+		})
+	}
+	if m.quorum == 0 {
+		return bounds
+	}
+
+	untilAck := func(f member) float64 { return m.luckyRoundTrip(&f) + m.luckyFsync(&f) }
+	f := nthLowest(slices.Clone(m.followers), m.quorum, untilAck)
+	// A write takes the turn of whichever followers are free first, so those that a quorum can spare add turns.
+	choice := float64(len(m.followers)) / float64(m.quorum)
+	appends := float64(m.leader.InflightMessages)
+	add("append", untilAck(f), m.turns(choice*appends))
+	if m.isUnary() {
+		add("unary RPC", m.luckyRoundTrip(&f), m.turns(choice))
+	}
+
+	switch {
+	case !m.leader.loopWaits():
+		if f.isSerial() { // the appends in flight queue up for its disk
+			add("follower's fsync", m.luckyFsync(&f), appends*m.turns(appends))
+		}
+	case m.leader.DiskDelayP99 <= m.leader.DiskDelay && untilAck(f) > fsync:
+		// The acknowledgment just misses the end of an fsync, and waits for the next. If fsyncs vary, it often does not.
+		fsyncs := 3.0 // the one in flight, the write's own, and that next one
+		if m.leader.isSerial() {
+			fsyncs++ // the follower's begins only after the leader's
+		}
+		add("fsync", fsync, min(clients, fsyncs))
+	}
+	return bounds
+}
