@@ -32,6 +32,7 @@ func TestFormats(t *testing.T) {
 		{got: Delta(0.004), want: "-99.6%"},
 		{got: Delta(0), want: "-100%"},
 		{got: Bytes(3 << 20), want: "3 MiB"},
+		{got: Bandwidth(125e6), want: "125 MB/s"},
 		{got: Seconds(0.4), want: "0.4 s"},
 		{got: Seconds(120), want: "2m"},
 		{got: Seconds(131), want: "2m11s"},

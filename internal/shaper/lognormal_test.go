@@ -58,3 +58,9 @@ func TestLogNormalSequencesAreReproducibleAndIndependent(t *testing.T) {
 		assert.InDelta(t, 0, products/squares, 3/math.Sqrt(n), "correlation")
 	}
 }
+
+func TestLogNormalKnowsItsQuantiles(t *testing.T) {
+	varying := NewLogNormal(10*time.Millisecond, 30*time.Millisecond, 1, 1)
+	assert.InEpsilon(t, 30*time.Millisecond, varying.Quantile(0.99), 1e-6)
+	assert.Equal(t, 10*time.Millisecond, NewLogNormal(10*time.Millisecond, 0, 1, 1).Quantile(0.25))
+}

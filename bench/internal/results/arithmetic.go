@@ -3,9 +3,10 @@ package results
 // Arithmetic is what follows from the settings of a load without a trial. Its figures are estimates, and leave out
 // the CPU. A figure is 0 if no formula applies.
 type Arithmetic struct {
-	// Ceilings are the limits on the throughput, beginning with the lowest.
+	// Ceilings are the limits on the long-run throughput before any event, beginning with the lowest. No two have the
+	// same setting.
 	Ceilings []Ceiling `json:"ceilings,omitempty"`
-	// MinLatency is the time that an operation takes if it waits for no other.
+	// MinLatency is the mean time that the operations take if none waits for another.
 	MinLatency Estimate `json:"min_latency,omitzero"`
 	// Snapshot is the time to send the whole store to a follower. Only a load with events has it.
 	Snapshot Estimate `json:"snapshot,omitzero"`

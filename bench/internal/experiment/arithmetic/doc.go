@@ -1,9 +1,12 @@
-// Package arithmetic estimates, without a trial, what the links of a variant carry, what its operations wait for,
-// and how much memory it needs.
+// Package arithmetic estimates, without a trial, what limits the throughput of a variant, what its operations wait
+// for, and how much memory it needs.
 //
 // Its functions are pure: they modify no argument, and are safe for concurrent use. Unless they say otherwise,
 // they describe the cluster until its first leader is replaced.
 //
+//   - model.go has [Of], and the terms that its formulas share. They are those of docs/tuning.md, and have no fitted
+//     constants: ceilings.go has the limits of hardware and windows, clients.go that of the clients, latency.go the
+//     time of an operation, and events.go that of a snapshot.
 //   - links.go has the path of a write, and the capacity and the delays of its links.
 //   - waits.go says whether emulated hardware holds an operation up.
 //   - catchup.go has the time that a follower may take.

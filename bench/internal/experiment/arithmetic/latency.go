@@ -80,7 +80,7 @@ func (m *model) luckyFsync(f *member) float64 {
 // writeLatency returns the steps of a write that waits for no other.
 func (m *model) writeLatency() steps {
 	path := steps{
-		once("client's round trip", 2 * m.Cluster.ClientDelayOf(m.leader.id).Seconds()),
+		once("client's round trip", 2*m.Cluster.ClientDelayOf(m.leader.id).Seconds()),
 		once("linger", m.linger()),
 	}
 	own := steps{once("leader's fsync", m.leader.fsync(m.write))}
@@ -99,7 +99,7 @@ func (m *model) writeLatency() steps {
 		acks = append(acks, steps{
 			roundTrips,
 			once("transfer", m.sendTime(f, m.write)),
-			once("fsync", m.luckyFsync(f) + transfer(m.write, f.DiskBandwidth)),
+			once("fsync", m.luckyFsync(f)+transfer(m.write, f.DiskBandwidth)),
 		})
 	}
 	if m.appliesEarly() {
@@ -155,7 +155,7 @@ func (m *model) readLatency() steps {
 		}
 	}
 	return steps{
-		once("client's round trip", 2 * m.Cluster.ClientDelayOf(servers[0].id).Seconds()),
+		once("client's round trip", 2*m.Cluster.ClientDelayOf(servers[0].id).Seconds()),
 		once("mean round trip to the leader", toLeader),
 		once("round of heartbeats", m.heartbeatRound()),
 		once("transfer", response),
