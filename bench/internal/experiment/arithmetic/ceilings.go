@@ -16,7 +16,7 @@ import (
 // limits is a list of ceilings.
 type limits []results.Ceiling
 
-// add adds a ceiling, unless a term of its formula was unlimited or unknown, which makes it infinite or NaN.
+// add adds a ceiling, unless a term of its formula was unlimited, which makes it infinite.
 func (l *limits) add(key string, opsPerS float64, basis string) {
 	if opsPerS < math.Inf(1) {
 		*l = append(*l, results.Ceiling{Setting: key, OpsPerS: opsPerS, Basis: basis})
@@ -104,13 +104,27 @@ func (m *model) followerLimits(f *member) limits {
 	if m.paces() || f.roundTrip()+f.DiskDelay.Seconds() == 0 {
 		return l
 	}
+	return append(l, m.inflightLimits(f)...)
+}
 
+// inflightLimits returns the limits on the appends that a follower has not acknowledged.
+func (m *model) inflightLimits(f *member) (l limits) {
 	// An append is in flight until the follower has synced it.
-	writes := m.perAppend().writes
-	appends, name := m.appendsInFlight()
+	writes, appends := m.perAppend().writes, float64(m.leader.InflightMessages)
 	period := f.roundTrip() + m.sendTime(f, writes*m.write) + f.fsync(writes*m.write)
-	m.addWrites(&l, m.key(name, &m.leader), appends*writes/period, fmt.Sprintf("%s of %s, in flight for %s",
-		formatCount(appends, "append"), formatCount(writes, "write"), formatTime(period)))
+	m.addWrites(&l, m.key(param.InflightMessages.Name, &m.leader), appends*writes/period,
+		formatCount(appends, "append")+" of "+formatCount(writes, "write")+", in flight for "+formatTime(period))
+
+	// Raft sends until it has reached the limit, so the last append exceeds it. It does not count its own framing.
+	appends = float64(m.leader.InflightBytes) / (writes * (m.write - raftFraming))
+	if m.hasOneSize() {
+		appends = math.Ceil(appends)
+	} else {
+		appends++
+	}
+	period = f.roundTrip() + f.DiskDelay.Seconds() // small appends can fill it too, and take no time to transfer
+	m.addWrites(&l, m.key(param.InflightBytes.Name, &m.leader), appends*writes/period,
+		humanize.Bytes(appends*writes*m.write)+" with the last append, in flight for "+formatTime(period))
 
 	if m.isUnary() && f.roundTrip() > 0 {
 		writes, key := m.perUnaryRPC(f)
@@ -118,16 +132,6 @@ func (m *model) followerLimits(f *member) limits {
 		m.addWrites(&l, key, writes/period, humanize.Bytes(writes*m.write)+" per unary RPC of "+formatTime(period))
 	}
 	return l
-}
-
-// appendsInFlight returns how many full appends a follower may have in flight, and the setting that limits them.
-func (m *model) appendsInFlight() (float64, string) {
-	// Raft sends until the limit is reached, so the last append exceeds it. It does not count its own framing.
-	byBytes := math.Ceil(float64(m.leader.InflightBytes) / (m.perAppend().writes * (m.write - raftFraming)))
-	if byCount := float64(m.leader.InflightMessages); byCount <= byBytes {
-		return byCount, param.InflightMessages.Name
-	}
-	return byBytes, param.InflightBytes.Name
 }
 
 // perUnaryRPC returns the most writes that an RPC to a follower carries on average, and the key that limits them.
@@ -177,13 +181,17 @@ func (m *model) pipes(f *member) (pipes []pipe) {
 	if tcp.Loss > 0 {
 		addWindow(linkKey(param.LinkLoss.Name), tcp.LossWindow(2*f.link.LinkDelay))
 	}
-	// grpc-go returns nothing until a frame completes a quarter of the window, so it holds back half a frame less than
-	// that on average. No formula gives a dynamic window.
-	const http2FrameSize = 16 << 10
-	if f.GRPCWindow > 0 {
-		addWindow(m.key(param.GRPCWindow.Name, f), float64(f.GRPCWindow)*3/4+http2FrameSize/2)
+	if f.GRPCWindow > 0 { // no formula gives a dynamic one
+		addWindow(m.key(param.GRPCWindow.Name, f), usableWindow(float64(f.GRPCWindow)))
 	}
 	return pipes
+}
+
+// usableWindow returns what an HTTP/2 window carries per round trip. grpc-go returns it in steps of a quarter plus
+// up to a frame, of which three fit. However they fall, it holds back half a quarter on average.
+func usableWindow(window float64) float64 {
+	const frameSize = 16 << 10
+	return min(3*(window/4+frameSize), window-window/8)
 }
 
 // interfaceLimits returns the limits of the nodes' interfaces, given those of each follower.

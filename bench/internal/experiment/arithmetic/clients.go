@@ -86,7 +86,7 @@ func (m *model) writeTurns() (bounds []steps) {
 		if m.leader.isSerial() {
 			fsyncs++ // the follower's begins only after the leader's
 		}
-		add("fsync", fsync, min(clients, fsyncs))
+		add("fsync", fsync, min(clients-1, fsyncs)) // with no client to spare, the disk can fall idle
 	}
 	return bounds
 }

@@ -113,7 +113,7 @@ func (m *model) retainedLog(ceilings limits) results.Estimate {
 	if m.writes == 0 || math.IsInf(rate, 1) {
 		return results.Estimate{}
 	}
-	at := " at " + humanize.Count(rate) + " writes/s"
+	at := " at " + formatCount(rate, "write") + "/s"
 	size, entries := float64(m.leader.LogRetention), float64(m.leader.LogRetentionEntries)
 	if size/m.write < entries {
 		basis := humanize.Bytes(size) + at + " of " + humanize.Bytes(m.write)

@@ -122,7 +122,7 @@ func (m *model) linger() float64 {
 	switch {
 	case m.leader.Batching != param.BatchingLinger.Value:
 		return 0
-	case cfg.Rate > 0 && cfg.Rate*m.writes*linger+1 >= m.perProposal().writes,
+	case 1+cfg.Rate*m.writes*linger >= m.perProposal().writes,
 		cfg.Rate == 0 && float64(cfg.Clients) >= m.perProposal().writes:
 		return 0 // a full batch leaves at once
 	case cfg.Rate == 0 && (cfg.Clients == 1 || cfg.ThinkTime == 0 && m.reads == 0):

@@ -150,7 +150,7 @@ func transfer(bytes float64, bandwidth setting.Rate) float64 {
 	return bytes / float64(bandwidth)
 }
 
-// count is a number of writes, and the setting that limits it. It is infinite if no formula gives it.
+// count is a number of writes, and the setting that limits it. It is infinite if that sets no limit.
 type count struct {
 	writes  float64
 	setting string
@@ -163,16 +163,12 @@ func fewer(a, b count) count {
 	return a
 }
 
-// fitting returns how many writes fit into a limit that admits at least one.
+// fitting returns the most writes that fit into a limit on average. It admits at least one, however large.
 func (m *model) fitting(limit setting.Size, name string) count {
-	writes := float64(limit) / m.write
-	switch {
-	case m.hasOneSize():
-		writes = max(1, math.Floor(writes))
-	case LargestValue(&m.Load) > limit: // the mean size says nothing about how many of the others fit
-		writes = math.Inf(1)
+	if m.hasOneSize() {
+		return count{max(1, math.Floor(float64(limit)/m.write)), name}
 	}
-	return count{writes, name}
+	return count{float64(max(limit, LargestValue(&m.Load))) / m.write, name}
 }
 
 // perProposal returns the most writes that a proposal holds.

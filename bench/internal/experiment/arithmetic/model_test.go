@@ -51,14 +51,15 @@ func TestCeilingsShowTheirNumbers(t *testing.T) {
 	}
 	assert.Equal(t, []string{
 		"tcp-buffer: 3.5 MiB per round trip of 100 ms",
-		"grpc-window: 6.01 MiB per round trip of 100 ms",
+		"grpc-window: 6.05 MiB per round trip of 100 ms",
 		"clients: an operation takes at least 108 ms (round trip 100 ms + transfer 8.39 ms)",
 		"link-bandwidth: 1 MiB per write at 125 MB/s",
-		"inflight-bytes: 5 appends of 15 writes, in flight for 226 ms",
+		"inflight-bytes: 75 MiB with the last append, in flight for 100 ms",
+		"inflight-messages: 256 appends of 15 writes, in flight for 226 ms",
 	}, lines)
 	lowest, _ := a.MaxThroughput()
 	assert.InDelta(t, 35, lowest, 0.01)
-	assert.Zero(t, a.Snapshot, "without events")
+	assert.Zero(t, a.RetainedLog, "without events")
 }
 
 func TestOnlyEmulatedHardwareOfRaftkvHasCeilings(t *testing.T) {
@@ -123,9 +124,12 @@ func TestCeilingsOfDataInFlight(t *testing.T) {
 		{twoInFlight + serial + "append-count=3 batch-count=5", "inflight-messages", 2 * 15 / 0.02},
 		{twoInFlight + slowDisk + "append-count=3 packing=entry append-size=4500", "inflight-messages", 2 * 4 / 0.02},
 		{twoInFlight + "append-size=4519 value-size=476-1476", "inflight-messages", 2 * 4.5 / 0.01},
-		{twoInFlight + "append-size=1200 value-size=476-1476", "inflight-messages", 0},
+		{twoInFlight + "append-size=1200 value-size=476-1476", "inflight-messages", 2 * 1.476 / 0.01},
+		{"link-bandwidth=1MB/s", "inflight-messages", 0},
 		{twoInFlight + "chunking=paced chunk-size=512", "inflight-messages", 0},
 		{longLink + "inflight-bytes=9000", "inflight-bytes", 3 * 4 / 0.01},
+		{longLink + "inflight-bytes=9000 link-bandwidth=1MB/s " + slowDisk, "inflight-bytes", 3 * 4 / 0.02},
+		{longLink + "inflight-bytes=9000 value-size=476-1476", "inflight-bytes", (9/0.994 + 4.481) / 0.01},
 
 		{unary + "chunk-size=2500", "chunk-size", 2 / 0.01},
 		{unary + "chunk-size=600", "chunk-size", 0.5 / 0.01},
@@ -140,6 +144,7 @@ func TestCeilingsOfDataInFlight(t *testing.T) {
 		{unary + "max-message-size@2+3=3500", "max-message-size@2+3", 3 / 0.01},
 		{unary + "append-size=4500", "append-size", 4 / 0.01},
 		{longLink + "chunk-size=2500", "chunk-size", 0},
+		{slowDisk + "peer-transport=unary link-bandwidth=1MB/s", "chunk-size", 0},
 	})
 }
 
@@ -147,6 +152,7 @@ func TestCeilingsOfWritesPerFsync(t *testing.T) {
 	checkCeilings(t, []ceilingCase{
 		{serial + "batching=none", "batching", 100},
 		{serial + "batch-count=8", "batch-count", 800},
+		{serial + "disk-delay=0 disk-bandwidth=1MB/s", "batch-count", 0},
 		{serial + "batch-size=2500", "batch-size", 200},
 		{serial + "batch-count=10 disk-bandwidth=1MB/s", "batch-count", 500},
 		{serial + "append-count=64 packing=entry", "append-count", 6400},
@@ -162,22 +168,23 @@ func TestCeilingOfClients(t *testing.T) {
 	const blocking = slowDisk + "raft-loop=blocking link-delay=1ms "
 	var cases []ceilingCase
 	for settings, milliseconds := range map[string]float64{
-		longLink + "inflight-messages=10000": 10,
-		longLink + "think-time=5ms":          15,
-		longLink + "think-time=5ms rate=10":  10,
-		slowDisk:                             20,
-		slowDisk + "batching=none":           20,
-		slowDisk + "nodes=1":                 20,
-		slowDisk + "disk-bandwidth=10MB/s":   30,
-		slowDisk + "batching=adaptive":       10,
-		slowDisk + "calls=batched":           10,
-		slowDisk + "raft-loop=early-apply":   10,
-		slowDisk + linger:                    14,
-		blocking:                             30,
-		blocking + "disk-delay-p99=30ms":     20,
-		blocking + "disk-delay@2+3=1ms":      20,
-		blocking + "raft-loop=serial":        40,
-		serial + "raft-loop@1=async":         1000, // each client's append has its own fsync
+		longLink + "inflight-messages=10000":                           10,
+		longLink + "think-time=5ms":                                    15,
+		longLink + "think-time=5ms rate=10":                            10,
+		slowDisk:                                                       20,
+		slowDisk + "batching=none":                                     20,
+		slowDisk + "nodes=1":                                           20,
+		slowDisk + "disk-bandwidth=10MB/s":                             30,
+		slowDisk + "batching=adaptive":                                 10,
+		slowDisk + "calls=batched":                                     10,
+		slowDisk + "raft-loop=early-apply":                             10,
+		slowDisk + "raft-loop=early-apply nodes=2":                     20,
+		slowDisk + linger:                                              14,
+		blocking:                                                       30,
+		blocking + "disk-delay-p99=12ms":                               20,
+		blocking + "disk-delay@2+3=1ms":                                20,
+		blocking + "raft-loop=serial":                                  40,
+		serial + "raft-loop@1=async":                                   1000, // each client's append has its own fsync
 		serial + "raft-loop@1=async batching=none inflight-messages=8": 90,
 		longLink + "inflight-messages=1":                               15,
 		longLink + "inflight-messages=1 nodes=2":                       20,
@@ -191,7 +198,7 @@ func TestCeilingOfClients(t *testing.T) {
 	}
 	checkCeilings(t, append(cases,
 		ceilingCase{slowDisk + "clients=1", "clients", 100},
-		ceilingCase{blocking + "clients=2", "clients", 100},
+		ceilingCase{blocking + "clients=3", "clients", 150},
 		ceilingCase{slowDisk + "chunking=paced chunk-size=512", "clients", 0},
 	))
 
@@ -255,14 +262,14 @@ func TestEstimatesForEvents(t *testing.T) {
 			snapshot: 10.6, retained: 64, longest: 3.4,
 		},
 		{settings: "link-bandwidth=1Gbit/s value-size=900KiB keys=500 rate=1", snapshot: 3.69, retained: 72.8, longest: 3.69},
-		{settings: "link-bandwidth=1Gbit/s value-size=1kB keys=50000000 rate=1000", snapshot: 406, retained: 10, longest: 406},
+		{settings: "link-bandwidth=1Gbit/s value-size=1kB keys=50000000 rate=1e3", snapshot: 406, retained: 10, longest: 406},
 		{settings: store},
 		{settings: store + "op=get rate=10"},
 		{settings: store + mixed + "rate=10", retained: 2000},
 		{settings: store + "link-bandwidth=1008kB/s", snapshot: 0.992, retained: 10, longest: 0.992},
 		{settings: store + "op=get nic-bandwidth=1MB/s", snapshot: 1, longest: 1},
 		{settings: store + "op=get nic-bandwidth=1MB/s nodes=1", snapshot: 1, longest: 1},
-		{settings: store + "op=get nic-bandwidth=1MB/s nodes=1", events: "kill leader at 1s"},
+		{settings: store + "rate=1 nic-bandwidth=1MB/s nodes=1", events: "kill leader at 1s"},
 		{settings: store + "op=get snapshot-rate=100kB/s", snapshot: 10, longest: 10},
 		{settings: store + "op=get storage=wal disk-bandwidth=2MB/s", snapshot: 0.5, longest: 0.5},
 		{settings: store + "op=get link-bandwidth@3=1MB/s"},
@@ -270,7 +277,10 @@ func TestEstimatesForEvents(t *testing.T) {
 		{settings: store + unary + "op=get chunk-size=100kB", snapshot: 0.1, longest: 0.01},
 		{settings: store + unary + "op=get tcp-buffer=80kB", snapshot: 1 / 7.0, longest: 1 / 7.0},
 		// A backlog fills a chunk that the store does not.
-		{settings: store + unary + "chunk-size=2MB link-bandwidth=1MB/s rate=1", snapshot: 1.01, retained: 1e4, longest: 2.01},
+		{
+			settings: store + unary + "chunk-size=2MB link-bandwidth=1MB/s rate=1",
+			snapshot: 1.01, retained: 10_000, longest: 2.01,
+		},
 	} {
 		s := specOf(t, puts+c.settings)
 		var err error
