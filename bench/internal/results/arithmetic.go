@@ -30,7 +30,7 @@ type Ceiling struct {
 type Estimate struct {
 	// Seconds is the duration.
 	Seconds float64 `json:"seconds"`
-	// Basis has the numbers with which a reader can check it: "50 GB at 125 MB/s".
+	// Basis has the numbers with which a reader can check it: "47.3 GiB at 125 MB/s".
 	Basis string `json:"basis"`
 }
 
