@@ -47,7 +47,7 @@ type Config struct {
 	Nodes int `setting:"nodes" group:"cluster" role:"guarantee" when:"managed-cluster" min:"1" max:"9" evidence:"always" usage:"number of nodes in the cluster"`
 	// Cores is the number of standard cores that each node of the [Simulated] topology has. It can
 	// also be a key of PerNode. With the default of 0, computing takes no time. Other values require Meter.
-	Cores float64 `setting:"cores" group:"hardware" role:"hardware" scope:"host" needs:"topology=simulated" min:"0|0.1" max:"256" evidence:"always" usage:"number of cores of each node with topology=simulated. These are standard cores, about as fast as one of a shared 2 GHz Xeon whatever this machine has, and fractions are allowed. With 0, computing takes no time (default: 2)"`
+	Cores float64 `setting:"cores" group:"hardware" role:"hardware" saves:"cpu" scope:"host" needs:"topology=simulated" min:"0|0.1" max:"256" evidence:"always" usage:"number of cores of each node with topology=simulated. These are standard cores, about as fast as one of a shared 2 GHz Xeon whatever this machine has, and fractions are allowed. With 0, computing takes no time (default: 2)"`
 	// Meter measures the CPU time for Cores, which takes a process that runs nothing else. raftbench
 	// provides it.
 	Meter *simcpu.Meter

@@ -34,6 +34,7 @@
 //	when     a condition for an effect that needs cannot express; see Setting.When
 //	limit    the counters of how often this limit was reached, separated by commas; see Setting.Limit
 //	evidence the counters that show an effect, or "always"; by default, those of limit
+//	saves    "cpu" if another value can help only by saving CPU time
 //	source   the option of Raft, gRPC or the Go runtime that the setting controls
 //	auto     if not empty, zero means that the value is derived automatically
 //	group    the section of the help that lists the setting

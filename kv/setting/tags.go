@@ -65,6 +65,7 @@ func parseTag(tag reflect.StructTag) Setting {
 		AllowsAuto:       tag.Get("auto") != "",
 		Evidence:         splitList(cmp.Or(tag.Get("evidence"), tag.Get("limit"))),
 		Limit:            splitList(tag.Get("limit")),
+		SavesOnlyCPU:     tag.Get("saves") == "cpu",
 		aliasesTag:       tag.Get("aliases"),
 		synonymsTag:      tag.Get("synonyms"),
 		defaultTag:       tag.Get("default"),
@@ -78,7 +79,7 @@ func parseTag(tag reflect.StructTag) Setting {
 // tagKeys are the keys that parseTag reads, and those of the common encodings.
 var tagKeys = []string{
 	"setting", "usage", "source", "values", "group", "role", "scope", "because", "when", "auto", "evidence", "limit",
-	"aliases", "synonyms", "default", "min", "max", "nonzero", "needs", "json", "yaml", "toml",
+	"saves", "aliases", "synonyms", "default", "min", "max", "nonzero", "needs", "json", "yaml", "toml",
 }
 
 // tagPair matches one key:"value" of a struct tag, whose keys package reflect cannot list.
@@ -114,6 +115,8 @@ func validateTag(tag reflect.StructTag) error {
 		return fmt.Errorf("role:%q is unknown; use one of %v", s.Role, roles)
 	case s.Scope != "" && !slices.Contains(scopes, s.Scope):
 		return fmt.Errorf("scope:%q is unknown; use one of %v", s.Scope, scopes)
+	case tag.Get("saves") != "" && !s.SavesOnlyCPU:
+		return fmt.Errorf(`saves:%q is unknown; use saves:"cpu"`, tag.Get("saves"))
 	case (s.Scope == ScopeUniform) != (s.UniformReason != ""):
 		return errors.New(`scope:"uniform" and the tag because, which gives its reason, require each other`)
 	}
