@@ -22,7 +22,7 @@ const (
 )
 
 // planLoad returns a variant's load with its planned lengths, and the ranges within which they may change.
-func (p *Planner) planLoad(s *variant.Spec, kind string, window time.Duration) load.Plan {
+func (p *Planner) planLoad(s *variant.Spec, kind string, window time.Duration, policy LengthPolicy) load.Plan {
 	measure := &p.experiment.Measure
 	plan := load.Plan{Config: s.Load, Warmup: measure.Warmup, Duration: window}
 
@@ -32,7 +32,11 @@ func (p *Planner) planLoad(s *variant.Spec, kind string, window time.Duration) l
 	case s.IsSimulated():
 		minWarmup, minWindow := minCountedLengths(s, &plan)
 		plan.WarmupRange = measure.WarmupRange.Narrow(minWarmup, load.MaxCountedWarmup)
-		plan.DurationRange = measure.DurationRange.Narrow(minWindow, load.MaxCountedWindow)
+		allowed := measure.DurationRange
+		if policy == BriefLengths {
+			allowed.Min = 0
+		}
+		plan.DurationRange = allowed.Narrow(minWindow, load.MaxCountedWindow)
 		setsInterval := !plan.DurationRange.IsFixed() && !p.experiment.FixesInterval()
 		plan.Counting = &load.Counting{SetsInterval: setsInterval}
 	case plan.Rate == 0: // an open loop counts its operations however late they complete

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/param"
 	"raftlab/kv/setting"
@@ -146,6 +147,15 @@ func TestWhichLengthsAreExtended(t *testing.T) {
 	}
 }
 
+func TestOnlyABriefSimulationEndsBeforeAGivenWindow(t *testing.T) {
+	p := newTestPlanner(t, "measure: {duration: 10s}\nfixed: {topology: simulated, rate: 10}")
+	windows := func(policy LengthPolicy) load.LengthRange {
+		return p.planLoad(p.matrix.Variants[0].Spec(), results.TrialMeasured, 10*time.Second, policy).DurationRange
+	}
+	assert.Equal(t, load.LengthRange{Min: 10 * time.Second, Max: 10 * time.Second}, windows(OwnLengths))
+	assert.Equal(t, load.LengthRange{Min: minTrendWindow, Max: 10 * time.Second}, windows(BriefLengths))
+}
+
 func TestSimulationKeepsItsMinimumLengths(t *testing.T) {
 	const ms = time.Millisecond
 	for settings, want := range map[string]lengths{
@@ -154,7 +164,7 @@ func TestSimulationKeepsItsMinimumLengths(t *testing.T) {
 		"cores@3: 1": {Warmup: 500 * ms, Window: 2 * time.Second},
 	} {
 		p := newTestPlanner(t, "fixed: {topology: simulated, "+settings+"}")
-		cfg := p.planLoad(p.matrix.Variants[0].Spec(), results.TrialMeasured, 10*time.Second)
+		cfg := p.planLoad(p.matrix.Variants[0].Spec(), results.TrialMeasured, 10*time.Second, OwnLengths)
 		assert.Equal(t, want, lengths{Warmup: cfg.WarmupRange.Min, Window: cfg.DurationRange.Min}, settings)
 	}
 }

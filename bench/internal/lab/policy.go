@@ -32,6 +32,8 @@ const (
 	// EqualLengths gives a baseline and its variants the same warm-up and window in each repetition:
 	// those that the first of them needs.
 	EqualLengths
+	// BriefLengths is like OwnLengths, but a simulation may end its window before a length that the user chose.
+	BriefLengths
 )
 
 // SamplePolicy says how many operations a simulated trial counts before its window may end early.
@@ -42,6 +44,8 @@ const (
 	SamplesForP99 SamplePolicy = iota
 	// SamplesForP999 counts enough for the p99.9 of all operations, which takes up to five times as long.
 	SamplesForP999
+	// SamplesForMean is like SamplesForP99, but does not wait for the tail of a disk.
+	SamplesForMean
 )
 
 // MemoryPolicy says how much memory a node gets if its settings have no limit.

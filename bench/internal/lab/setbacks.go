@@ -25,6 +25,8 @@ const (
 	windowSnapshots = 3
 	// windowFsyncs puts ten fsyncs of a disk above its p99. The writes that share one count as a single sample.
 	windowFsyncs = 1000
+	// fsyncsForMean keeps the error of their mean below 10%, if their standard deviation is below the mean.
+	fsyncsForMean = 100
 
 	// The counters are read whenever the load has aged by a twentieth, which is twice as often as it checks them.
 	setbackPollDivisor = 20
@@ -58,6 +60,11 @@ func (t *trial) newSetbackMonitor(ctx context.Context) *setbackMonitor {
 	usesLinks := cfg.Writes() || arithmetic.ReadsAskQuorum(s)
 	quorum := arithmetic.WritePath(s)
 
+	fsyncs := uint64(windowFsyncs)
+	if t.batch.Policy.Samples == SamplesForMean {
+		fsyncs = fsyncsForMean
+	}
+
 	m := &setbackMonitor{cluster: t.bed.Nodes}
 	for _, n := range m.cluster.Nodes() {
 		for _, peer := range m.cluster.Nodes() {
@@ -73,7 +80,7 @@ func (t *trial) newSetbackMonitor(ctx context.Context) *setbackMonitor {
 		hasTail := own.DiskDelayP99 > own.DiskDelay
 		delaysWrites := cfg.Writes() && own.Sync != param.SyncNever.Value && own.DiskDelay <= quorum.DiskDelay
 		if hasTail && delaysWrites {
-			m.addTail(n)
+			m.addTail(n, fsyncs)
 		}
 	}
 	m.before = m.statuses(ctx)
@@ -106,12 +113,12 @@ func (m *setbackMonitor) addDisk(n *cluster.Node, share float64) {
 }
 
 // addTail counts fsyncs however little of the time they take, because every write waits for one.
-func (m *setbackMonitor) addTail(n *cluster.Node) {
+func (m *setbackMonitor) addTail(n *cluster.Node, fsyncs uint64) {
 	read := func(status *clusterv1.StatusResponse) (uint64, time.Duration) {
 		return status.GetCounters()["wal_fsyncs"], 0
 	}
 	m.sources = append(m.sources, setbackSource{node: n, read: read, alwaysMatters: true})
-	m.setbacks = append(m.setbacks, load.Setback{Name: "fsyncs", InWarmup: 1, InWindow: windowFsyncs})
+	m.setbacks = append(m.setbacks, load.Setback{Name: "fsyncs", InWarmup: 1, InWindow: fsyncs})
 }
 
 // statuses returns the status of each node that has a source, or nil for one that does not respond.

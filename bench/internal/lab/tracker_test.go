@@ -27,7 +27,7 @@ func (steadyTarget) Open(context.Context, int) (load.Sender, error) {
 func TestTrackerSeesProgressWithinIntervals(t *testing.T) {
 	p := newTestPlanner(t, "fixed: {topology: simulated, clients: 4, keys: 400}\nmeasure: {warmup: 1s, duration: 1s}")
 	s := p.matrix.Variants[0].Spec()
-	cfg := p.planLoad(s, results.TrialMeasured, time.Second)
+	cfg := p.planLoad(s, results.TrialMeasured, time.Second, OwnLengths)
 	synctest.Test(t, func(t *testing.T) {
 		progress := &tracker{}
 		go func() {
