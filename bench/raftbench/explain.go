@@ -20,8 +20,8 @@ import (
 )
 
 const explainUsage = "print at once what limits the load by arithmetic, for a store of any size, and then " +
-	"find what would help the load by trying it. Each limit that the load reaches, each other " +
-	"strategy and each piece of emulated hardware gets one trial, and the best changes are then compared. " +
+	"find what would help the load by trying it. Each limit, strategy or piece of emulated hardware that " +
+	"could help gets one brief trial, and at most two changes are then confirmed. " +
 	"If you interrupt it, it reports what is known so far. It implies --topology simulated"
 
 // explain is [preparedRun.measure] for --explain. It prints the arithmetic, screens changes, and compares the best.

@@ -22,9 +22,9 @@ import (
 
 // bottleneck is a load that one limit slows down.
 type bottleneck struct {
-	limit, planted, relaxed string // the name of the setting, its value, and the value to be found
-	flags, events           string // the load, in addition to bottleneckFlags
-	runsByDefault           bool
+	limit, planted string // the name of the setting, and its value
+	flags, events  string // the load, in addition to bottleneckFlags
+	runsByDefault  bool
 }
 
 // bottleneckFlags make a trial cheap, and independent of the speed of the machine.
@@ -34,44 +34,44 @@ const bottleneckFlags = "--cores 0 --seed 1 --link-delay 10ms --keys 8 --warmup 
 const serialLoop = "--storage wal --raft-loop serial --disk-delay 20ms -d 1s"
 
 var bottlenecks = []bottleneck{
-	{limit: "admission-bytes", planted: "4KiB", relaxed: "16KiB", flags: "-c 4 --value-size 2KiB"},
+	{limit: "admission-bytes", planted: "4KiB", flags: "-c 4 --value-size 2KiB"},
 	{
-		limit: "append-count", planted: "1", relaxed: "4",
+		limit: "append-count", planted: "1",
 		flags: "-c 8 --inflight-messages 1 --storage wal --disk-delay 1ms --raft-loop serial --packing entry -d 1s",
 	},
-	{limit: "append-size", planted: "1KiB", relaxed: "4KiB", flags: "-c 8 --value-size 1KiB --inflight-messages 1 -d 1s"},
+	{limit: "append-size", planted: "1KiB", flags: "-c 8 --value-size 1KiB --inflight-messages 1 -d 1s"},
 	{ // These gets take between 20 ms and 40 ms, so most are needlessly repeated.
-		limit: "attempt-timeout", planted: "25ms", relaxed: "100ms", // its retries take seconds to become steady
-		flags: "--op get --rate 110 --arrivals even --inflight-read-rounds 1 -d 2s --warmup 2s",
+		limit: "attempt-timeout", planted: "25ms", // in an open loop, its retries would never become steady
+		flags: "--op get -c 4 --inflight-read-rounds 1 -d 2s --warmup 500ms",
 	},
-	{limit: "batch-count", planted: "1", relaxed: "4", flags: "-c 8 " + serialLoop},
-	{limit: "batch-size", planted: "1KiB", relaxed: "4KiB", flags: "-c 8 --value-size 1KiB " + serialLoop},
-	{limit: "chunk-size", planted: "1KiB", relaxed: "4KiB", flags: "-c 1 --value-size 1KiB --peer-transport unary"},
-	{limit: "grpc-window", planted: "64KiB", relaxed: "256KiB", flags: "-c 1 --value-size 128KiB"},
+	{limit: "batch-count", planted: "1", flags: "-c 8 " + serialLoop},
+	{limit: "batch-size", planted: "1KiB", flags: "-c 8 --value-size 1KiB " + serialLoop},
+	{limit: "chunk-size", planted: "1KiB", flags: "-c 1 --value-size 1KiB --peer-transport unary"},
+	{limit: "grpc-window", planted: "64KiB", flags: "-c 1 --value-size 128KiB"},
 	{
-		limit: "inflight-bytes", planted: "1KiB", relaxed: "4KiB",
+		limit: "inflight-bytes", planted: "1KiB",
 		flags: "-c 4 --value-size 1KiB --append-size 1KiB", runsByDefault: true,
 	},
-	{limit: "inflight-messages", planted: "1", relaxed: "4", flags: "-c 4 --value-size 1KiB --append-size 1KiB"},
+	{limit: "inflight-messages", planted: "1", flags: "-c 4 --value-size 1KiB --append-size 1KiB"},
 	{
-		limit: "inflight-read-rounds", planted: "1", relaxed: "4",
+		limit: "inflight-read-rounds", planted: "1",
 		flags: "--op get --rate 110 --arrivals even", runsByDefault: true,
 	},
-	{limit: "linger", planted: "40ms", relaxed: "10ms", flags: "-c 1 --batching linger"},
+	{limit: "linger", planted: "40ms", flags: "-c 1 --batching linger"},
 	{ // It bounds how far the leader gets ahead of its slow disk.
-		limit: "log-retention", planted: "32KiB", relaxed: "128KiB",
+		limit: "log-retention", planted: "32KiB",
 		flags: "-c 1 --value-size 16KiB --storage wal --raft-loop early-apply --disk-delay 1ms --disk-delay@1 50ms",
 	},
-	{limit: "max-message-size", planted: "1KiB", relaxed: "4KiB", flags: "-c 1 --value-size 1KiB --peer-transport unary"},
+	{limit: "max-message-size", planted: "1KiB", flags: "-c 1 --value-size 1KiB --peer-transport unary"},
 	{
-		limit: "max-request-size", planted: "4KiB", relaxed: "16KiB",
+		limit: "max-request-size", planted: "4KiB",
 		flags: "-c 16 --op get --value-size 3KiB --calls batched --client-delay 5ms",
 	},
 	{
-		limit: "snapshot-rate", planted: "64KiB/s", relaxed: "256KiB/s", events: "join at 100ms",
+		limit: "snapshot-rate", planted: "64KiB/s", events: "join at 100ms",
 		flags: "--op get --rate 20 --value-size 8KiB --chunk-size 4KiB --log-retention 1KiB -d 2s",
 	},
-	{limit: "tcp-buffer", planted: "64KiB", relaxed: "256KiB", flags: "-c 1 --value-size 128KiB"},
+	{limit: "tcp-buffer", planted: "64KiB", flags: "-c 1 --value-size 128KiB"},
 }
 
 // limitsWithoutBottleneck gives the reason for each limit that cannot slow a simulated load down.
@@ -124,9 +124,9 @@ func TestExplainFindsPlantedBottleneck(t *testing.T) {
 			dir, stdout, result := explainLoad(t, flags...)
 
 			// The recommendation may be another one, since a strategy can avoid the limit altogether.
-			want := b.limit + "=" + b.relaxed
+			want := b.limit + "="
 			isFound := slices.ContainsFunc(result.Comparisons(), func(c answer.Comparison) bool {
-				return c.Name == want && c.ClearGain() != nil
+				return strings.HasPrefix(c.Name, want) && c.ClearGain() != nil
 			})
 			require.True(t, isFound, "%s should be a clear gain:\n%s", want, stdout)
 			assert.Regexp(t, `settings +`+regexp.QuoteMeta(want), stdout)

@@ -8,6 +8,7 @@ import (
 
 	"raftlab/bench/internal/experiment/arithmetic"
 	"raftlab/bench/internal/experiment/feasibility"
+	"raftlab/bench/internal/experiment/variant"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/option"
 	"raftlab/bench/internal/results/param"
@@ -22,6 +23,9 @@ const (
 	hardwareFactor = 2
 )
 
+// minMoreClients is the lowest number of clients to try. Two would only miss each other's fsync, and gain nothing.
+const minMoreClients = 4
+
 // Change is something to try on a variant.
 type Change struct {
 	// Fields are the new values. The first one names the change.
@@ -31,6 +35,11 @@ type Change struct {
 	// Relaxes reports that the change loosens a limit or improves the hardware, so that it can be combined
 	// with others that do.
 	Relaxes bool
+	// SavesOnlyCPU reports that the change can help only by saving CPU time.
+	SavesOnlyCPU bool
+	// HasEvidence reports that the counters point to the setting: the load has reached this limit, or has done
+	// what only this strategy is for, such as sending a snapshot.
+	HasEvidence bool
 }
 
 // Name returns the name of the setting that the change is about.
@@ -41,6 +50,7 @@ func Combine(changes []Change) Change {
 	all := Change{Role: setting.RoleTuning}
 	for _, c := range changes {
 		all.Fields = append(all.Fields, c.Fields...)
+		all.HasEvidence = all.HasEvidence || c.HasEvidence
 		if c.Role != setting.RoleTuning && all.Role != setting.RoleHardware {
 			all.Role = c.Role
 		}
@@ -63,9 +73,15 @@ func (m *Matrix) Changes(counters map[string]uint64) []Change {
 			role = setting.RoleTuning
 		}
 		isSame := func(c Change) bool { return maps.Equal(c.Fields.Map(), fields.Map()) } // one option, several settings
-		if len(fields) > 0 && !slices.ContainsFunc(changes, isSame) {
-			changes = append(changes, Change{Fields: fields, Role: role, Relaxes: relaxes})
+		if len(fields) == 0 || slices.ContainsFunc(changes, isSame) {
+			return
 		}
+		s, _ := v.settings.lookup(fields[0].Key)
+		isSpecific := len(s.Limit) > 0 || len(s.Evidence) > 0 && results.EvidenceOf(s.Evidence[0]).IsRequired
+		changes = append(changes, Change{
+			Fields: fields, Role: role, Relaxes: relaxes,
+			SavesOnlyCPU: s.SavesOnlyCPU, HasEvidence: isSpecific && hasCounted(s, counters),
+		})
 	}
 	for _, s := range raftkvSettings() {
 		switch {
@@ -95,7 +111,8 @@ func (m *Matrix) Changes(counters map[string]uint64) []Change {
 		}
 	}
 	if v.spec.Load.MaxClients == 0 { // otherwise the load adds clients itself
-		add(setting.RoleLoad, v.relaxed(param.Clients.Name, hardwareFactor), false)
+		factor := max(hardwareFactor, minMoreClients/float64(v.spec.Load.Clients))
+		add(setting.RoleLoad, v.relaxed(param.Clients.Name, factor), false)
 	}
 	return changes
 }
@@ -272,6 +289,13 @@ func (m *Matrix) WithChanges(changes []Change) (derived *Matrix, ids []string) {
 	q.Kind = results.RunExplanation
 	derived.setDesign(q)
 	return derived, ids
+}
+
+// SpecAfter returns the first variant as a change would make it, without its Preload. ok is false if
+// [Matrix.WithChanges] would find the change invalid or unsafe.
+func (m *Matrix) SpecAfter(c Change) (spec *variant.Spec, ok bool) {
+	_, changed, ok := m.withHeadroom(m.Variants[0].requested.settings, c.Fields)
+	return changed.Spec().Clone(), ok
 }
 
 // addChange adds the variant for a change of the baseline's settings. It returns its ID, or "" if the change

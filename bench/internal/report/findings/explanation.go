@@ -201,9 +201,7 @@ func curesTable(r *report.Report, result *answer.Result) doc.Table {
 			t.AddRow(kind.name, labelOf(r, id), tables.MetricCell(r.Variant(id), metric.Key).PlainText())
 		}
 	}
-	if len(t.Rows) == 1 { // otherwise it would only list what has nothing to do with the failure
-		t.Notes = describeOtherAttempts(r, result)
-	}
+	t.Notes = describeOtherAttempts(r, result)
 	return t
 }
 

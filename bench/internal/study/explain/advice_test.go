@@ -59,7 +59,7 @@ func TestAdviceCanBeFollowed(t *testing.T) {
 				gains: gains{"append-count=256 batch-count=256": 2, "raft-loop=async": 3},
 			},
 			want: "Raise MaxAppendEntries from 64 to 256. It raises throughput 2.0x.",
-			rows: []string{"settings MaxAppendEntries=256", "design raft-loop=async"},
+			rows: []string{"settings MaxAppendEntries=256"},
 			next: "--set MaxAppendEntries=256",
 		},
 		"an option stays in its range": {
@@ -100,12 +100,10 @@ func TestAdviceCanBeFollowed(t *testing.T) {
 		"hardware instead of a design": {
 			system: system{
 				flags: "preset=etcd disk-delay=20ms",
-				gains: gains{"batching=adaptive": 3, "codec=zero-copy": 1.5, "disk-delay=10ms": 2, "clients=128": 4},
+				gains: gains{"batching=adaptive": 3, "codec=zero-copy": 1.5, "disk-delay=10ms": 2, "clients=128": 2},
 			},
 			want: "No option was shown to help, but hardware with disk-delay=10ms raises throughput 2.0x.",
-			rows: []string{
-				"design batching=adaptive", "design codec=zero-copy", "hardware disk-delay=10ms", "load clients=128",
-			},
+			rows: []string{"design batching=adaptive", "hardware disk-delay=10ms"},
 		},
 		"a disk with a tail": {
 			system: system{
@@ -164,7 +162,7 @@ func TestAdviceCanBeFollowed(t *testing.T) {
 		"a flag is undone although it is no option": {
 			system: system{flags: "preset=etcd batching=linger", gains: gains{"batching=none": 2, "batching=greedy": 3}},
 			want:   "Use batching=none. It raises throughput 2.0x.",
-			rows:   []string{"settings batching=none", "design batching=greedy"},
+			rows:   []string{"settings batching=none"},
 		},
 		"a flag for some nodes is undone": {
 			system: system{flags: "preset=etcd inflight-messages@1=3", gains: gains{"inflight-messages@1=512": 2}},
@@ -185,7 +183,7 @@ func TestAdviceCanBeFollowed(t *testing.T) {
 				gains: gains{"log-retention=128KiB": 1.5, "log-retention=512KiB": 2, "log-retention=64MiB": 2.1},
 			},
 			want: "Raise TrailingLogs by a factor of 16. It raises throughput 2.0x.",
-			rows: []string{"settings TrailingLogs ×16", "settings TrailingLogs ×4"},
+			rows: []string{"settings TrailingLogs ×16"},
 		},
 		"the smallest step that makes the load work": {
 			system: system{
@@ -257,7 +255,7 @@ func TestAdviceCanBeFollowed(t *testing.T) {
 			system: system{flags: "preset=openraft-0.9", cures: "append-count=75 append-size=2MiB"},
 			want: "The load fails as it is, but works with max_payload_entries=75. " +
 				"The baseline stalls on appends above 4MiB.",
-			rows: []string{"settings max_payload_entries=75", "design append-size=2MiB"},
+			rows: []string{"settings max_payload_entries=75"},
 		},
 		"only another design handles the load": {
 			system: system{flags: "preset=etcd", cures: "inflight-bytes=16MiB"},

@@ -1,6 +1,6 @@
-// Package explain is the study that finds what would help a load by trying it. [Screen] changes one thing
-// at a time, and measures each change once. The most promising ones become an ordinary comparison with
-// new trials, so that luck in the screening is no evidence.
+// Package explain is the study that finds what would help a load by trying it. [Screen] gives one brief
+// trial to each change for which the arithmetic leaves room. The two most promising ones become an ordinary
+// comparison with new trials, so that luck in the screening is no evidence.
 package explain
 
 import (

@@ -115,6 +115,17 @@ func rowsOf(t *testing.T, r *report.Report) []string {
 	return rows
 }
 
+// screen carries out a screening in a fake lab, and returns the comparison that follows it.
+func screen(t *testing.T, load *study.Runner, l *labtest.Lab) *study.Runner {
+	t.Helper()
+	comparison, err := explain.Screen(t.Context(), load, func(_ context.Context, round *study.Runner) error {
+		l.Run(t, round)
+		return nil
+	}, func(string) {})
+	require.NoError(t, err)
+	return comparison
+}
+
 // explain returns the report, and the jobs of the screening.
 func (s system) explain(t *testing.T) (*report.Report, []lab.Job) {
 	t.Helper()
@@ -124,11 +135,7 @@ func (s system) explain(t *testing.T) (*report.Report, []lab.Job) {
 			t.OpsPerS *= 2
 		}
 	}}
-	runner, err := explain.Screen(t.Context(), load, func(_ context.Context, round *study.Runner) error {
-		screening.Run(t, round)
-		return nil
-	}, func(string) {})
-	require.NoError(t, err)
+	runner := screen(t, load, screening)
 
 	comparison := &labtest.Lab{Complete: s.complete}
 	comparison.Run(t, runner)
@@ -152,10 +159,10 @@ func TestConclusions(t *testing.T) {
 		},
 		"only a setting is advised": {
 			system: system{settings: "storage: wal, raft-loop: serial", gains: gains{
-				"calls=batched": 1.5, "raft-loop=async": 9, "disk-delay=500µs": 2, "clients=128": 2,
+				"codec=zero-copy": 1.5, "raft-loop=async": 9, "disk-delay=500µs": 2, "clients=128": 2,
 			}},
-			want: `^Use calls=batched\. It raises throughput by 50%\.$`,
-			rows: []string{"settings calls=batched", "design raft-loop=async", "hardware disk-delay=500µs", "load clients=128"},
+			want: `^Use codec=zero-copy\. It raises throughput by 50%\.$`,
+			rows: []string{"settings codec=zero-copy", "design raft-loop=async"},
 		},
 		"early apply is a design": {
 			system: system{settings: "storage: wal", gains: gains{"calls=batched": 1.5, "raft-loop=early-apply": 9}},
@@ -178,7 +185,7 @@ func TestConclusions(t *testing.T) {
 				gains: gains{"tcp-buffer=16MiB grpc-window=32MiB": 4, "link-delay=1ms": 2},
 			},
 			want: `^Use tcp-buffer=16MiB grpc-window=32MiB \(`,
-			rows: []string{"settings tcp-buffer=16MiB grpc-window=32MiB (StaticStreamWindowSize)", "hardware link-delay=1ms"},
+			rows: []string{"settings tcp-buffer=16MiB grpc-window=32MiB (StaticStreamWindowSize)"},
 		},
 		"two limits beside a timeout": {
 			system: system{
@@ -191,11 +198,11 @@ func TestConclusions(t *testing.T) {
 		},
 		"the two halves of pipelining": {
 			system: system{
-				flags: "preset=openraft-0.9", reached: "inflight_messages_reached",
-				gains: gains{"peer-transport=stream inflight-messages=4": 2, "lanes=shared": 1.2},
+				flags: "preset=openraft-0.9 link-delay=10ms disk-delay=0", reached: "inflight_messages_reached",
+				gains: gains{"peer-transport=stream inflight-messages=4": 1.5},
 			},
-			want: `^Use lanes=shared`,
-			rows: []string{"settings lanes=shared", "design peer-transport=stream inflight-messages=4"},
+			want: `^No option was shown to help\.$`,
+			rows: []string{"design peer-transport=stream inflight-messages=4"},
 		},
 		"no factor for cores": {
 			system: system{gains: gains{"cores=4": 2}}, want: `^No setting .* help\. The simulated CPU is a limit\.$`,
@@ -227,8 +234,8 @@ func TestInconclusiveGainIsNotDismissed(t *testing.T) {
 		{erratic: "link-delay=1ms", want: "^Inconclusive: link-delay=1ms" + undecided + "$"},
 		{erratic: "clients=128", want: "^Inconclusive: clients=128" + undecided + "$"},
 		{
-			erratic: "calls=batched", others: gains{"link-delay=1ms": 2},
-			want: "^Inconclusive: calls=batched" + undecided + ` Hardware with link-delay=1ms raises throughput 2.0x\.$`,
+			erratic: "calls=batched", others: gains{"link-delay=1ms": 9},
+			want: "^Inconclusive: calls=batched" + undecided + ` Hardware with link-delay=1ms raises throughput 9.0x\.$`,
 		},
 		{erratic: "clients=128", others: gains{"link-delay=1ms": 2}, want: "^No setting was shown to help, but hardware"},
 		{erratic: "link-delay=1ms", others: gains{"calls=batched": 2}, want: `^Use calls=batched\.`},
@@ -292,17 +299,6 @@ func TestNextCommandDropsWhatLosesItsEffect(t *testing.T) {
 	assert.Equal(t, "raftbench run --batching greedy --explain", r.Findings.Next.Line)
 }
 
-func TestDefaultIsPreferredToItsTwins(t *testing.T) {
-	r, _ := system{
-		settings: "batching: linger, linger: 9ms", reached: "linger_reached",
-		unreached: "proposals_batched proposals_delayed",
-		gains:     map[string]float64{"batching=none": 2, "batching=greedy": 2, "batching=adaptive": 2},
-	}.explain(t)
-	require.NotEmpty(t, r.Answer.Results[0].Unexercised)
-	assert.Regexp(t, "^Use batching=greedy. ", r.Conclusions()[0].Text)
-	assert.NotContains(t, strings.Join(r.Findings.Tables[0].Notes, " "), "No advice", "the twins have their rows")
-}
-
 func TestSummaryHasTheScreening(t *testing.T) {
 	r, _ := system{gains: map[string]float64{"cores=4": 2}}.explain(t)
 	require.NotNil(t, r.Run.Experiment.Explanation)
@@ -311,8 +307,9 @@ func TestSummaryHasTheScreening(t *testing.T) {
 }
 
 func TestStalledLoadGetsRemedyWithoutRanking(t *testing.T) {
-	r, _ := system{settings: "chunking: none", cures: "chunking=reactive chunking=fragment"}.explain(t)
+	r, _ := system{settings: "chunking: none", cures: "append-size=2MiB chunking=fragment"}.explain(t)
 	require.Empty(t, r.Answer.Results[0].With(answer.Use))
-	assert.Regexp(t, `^The load fails as it is, but works with chunking=fragment\.`, r.Conclusions()[0].Text)
-	assert.Contains(t, r.Findings.Next.Line, "--chunking fragment")
+	assert.Regexp(t, `^The load fails as it is, but works with append-size=2MiB .*or chunking=fragment\.`,
+		r.Conclusions()[0].Text)
+	assert.Contains(t, r.Findings.Next.Line, "--append-size 2MiB")
 }

@@ -37,6 +37,9 @@ func (s *screening) minimize(ctx context.Context, best attempt) (attempt, error)
 			candidates = append(candidates, slices.Concat(before, []experiment.Change{step}, after))
 		}
 		for _, parts := range candidates {
+			if s.outlook.maxSpeedup(experiment.Combine(parts))*minSpeedup < best.speedup {
+				continue
+			}
 			smaller, err := s.tryParts(ctx, parts)
 			if err != nil {
 				return best, err
@@ -64,7 +67,7 @@ func (s *screening) tryParts(ctx context.Context, parts []experiment.Change) (at
 	if i := slices.IndexFunc(s.tried, isSame); i >= 0 {
 		a = s.tried[i]
 	} else if ids[0] != "" {
-		attempts, err := s.try(ctx, []experiment.Change{change})
+		attempts, err := s.try(ctx, parts)
 		if err != nil {
 			return a, err
 		}

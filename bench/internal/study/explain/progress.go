@@ -16,33 +16,47 @@ import (
 const maxUnannouncedLength = 2 * time.Minute
 
 // announceLength tells the user if the rest of the run will take long, given the time that the baseline has taken.
-// It assumes that every trial takes as long, and that the comparison has the baseline and the shortlist of one role.
-func (s *screening) announceLength(baseline time.Duration, changes []experiment.Change) {
-	m, _ := s.load.Matrix.WithChanges(changes)
-	trials := len(m.Measured()) - 1 + s.load.Experiment.Measure.Repetitions*(1+shortlistedSettings)
+// It assumes that each second of load takes as long in every trial, and that the comparison has a full shortlist.
+func (s *screening) announceLength(baseline time.Duration, candidates [][]experiment.Change) {
+	m, _ := s.load.Matrix.WithChanges(combineEach(candidates))
+	confirming := float64(s.load.Experiment.Measure.Repetitions * (1 + maxConfirmed))
+	if t := s.baseline; t.LoadS > 0 {
+		confirming *= 1 + (s.confirmingWindow()-t.WindowS)/t.LoadS
+	}
+	trials := float64(len(m.Measured())-1) + confirming
 	parallel := s.load.Planner.MaxSimulations(runtime.GOMAXPROCS(0))
-	rest := baseline * time.Duration((trials+parallel-1)/parallel)
+	rest := time.Duration(float64(baseline) * trials / float64(parallel))
 	if rest > maxUnannouncedLength {
 		minutes := humanize.Plural(int(math.Round(rest.Minutes())), "minute")
 		s.notify("the rest will take roughly " + minutes + s.shorteningAdvice())
 	}
 }
 
-// shorteningAdvice names the flag that determines the largest part of the baseline's trial. It returns "" if that
-// trial did not get as far as its window.
+// confirmingWindow returns the expected window of the comparison in seconds, which the baseline may have cut short.
+func (s *screening) confirmingWindow() float64 {
+	measure := &s.load.Experiment.Measure
+	if measure.DurationRange.IsFixed() || isDecidedSoon(s.load) {
+		return max(s.baseline.WindowS, measure.Duration.Seconds())
+	}
+	return s.baseline.WindowS
+}
+
+// shorteningAdvice names the flag that determines the largest part of a trial. It returns "" if that of the
+// baseline did not get as far as its window.
 func (s *screening) shorteningAdvice() string {
 	const lower = "; to shorten it, lower "
 	t := s.baseline
 	spec := s.load.Matrix.Variants[0].Spec()
-	switch warmup := t.LoadS - t.WindowS; {
+	warmup, window := t.LoadS-t.WindowS, s.confirmingWindow()
+	switch {
 	case t.Operations == 0:
 		return ""
-	case spec.Preload.HasGivenKeys && float64(spec.Load.Keys) > t.OpsPerS*t.LoadS: // each trial first writes them
+	case spec.Preload.HasGivenKeys && float64(spec.Load.Keys) > t.OpsPerS*(warmup+window): // each trial first writes them
 		return lower + "--keys"
-	case warmup > t.WindowS:
+	case warmup > window:
 		return lower + "--warmup from " + humanize.Seconds(warmup)
 	}
-	return lower + "--duration from " + humanize.Seconds(t.WindowS)
+	return lower + "--duration from " + humanize.Seconds(window)
 }
 
 // describeTrial says what the only trial of a change has shown: "batching=none: throughput -41% (one trial)".

@@ -37,6 +37,7 @@ type screening struct {
 	notify   func(line string)
 	started  time.Time
 	baseline *results.Trial // nil before the first round
+	outlook  outlook        // set together with baseline
 	tried    []attempt      // those that had a trial
 }
 
@@ -52,6 +53,8 @@ type attempt struct {
 }
 
 func (a attempt) isCombination() bool { return len(a.parts) > 1 }
+
+func (a attempt) makesOnly(c experiment.Change) bool { return slices.Equal(a.Fields, c.Fields) }
 
 func (a attempt) gains() bool { return a.speedup >= minSpeedup }
 
@@ -71,40 +74,94 @@ func Screen(ctx context.Context, load *study.Runner, execute Executor, notify fu
 	if err := s.measureBaseline(ctx); err != nil {
 		return nil, err
 	}
-	// The reversals come first, because of two equal changes only the first is tried.
-	reversals := slices.DeleteFunc(load.Matrix.Reversals(), s.wouldMislead)
-	changes := slices.DeleteFunc(load.Matrix.Changes(s.baseline.Counters), s.wouldMislead)
-	changes = slices.Concat(reversals, changes)
-	s.announceLength(time.Since(s.started), changes)
-	attempts, err := s.try(ctx, changes)
+	attempts, err := s.tryAll(ctx)
 	if err != nil {
 		return nil, err
 	}
 
-	explanation := &results.Explanation{}
-	for _, a := range attempts {
-		if a.wasTried && !slices.Contains(explanation.Tried, a.Name()) {
+	// The gain from more cores would only repeat the assumption of the simulation.
+	isCores := func(a attempt) bool { return a.Name() == param.Cores.Name }
+	explanation := &results.Explanation{
+		IsCPUBound: slices.ContainsFunc(attempts, func(a attempt) bool { return isCores(a) && a.gains() }),
+	}
+	for _, a := range s.tried {
+		if !slices.Contains(explanation.Tried, a.Name()) {
 			explanation.Tried = append(explanation.Tried, a.Name())
 		}
-		if a.Name() == param.Cores.Name {
-			explanation.IsCPUBound = a.gains() && s.dependsOnMachine()
-		}
 	}
-	// The gain from more cores would only repeat the assumption of the simulation.
-	attempts = xslices.Filter(attempts, func(a attempt) bool { return a.Name() != param.Cores.Name })
-
-	if attempts, err = s.addCombinations(ctx, attempts, reversals); err != nil {
-		return nil, err
-	}
-	promising, err := s.minimizeAll(ctx, xslices.Filter(attempts, attempt.isPromising))
+	promising, err := s.minimizeAll(ctx, xslices.Filter(slices.DeleteFunc(attempts, isCores), attempt.isPromising))
 	if err != nil {
 		return nil, err
+	}
+	if s.stalls() { // every cure gains alike, and smaller appends need a change only on the leader
+		shortens := func(a attempt) bool { return slices.Contains(param.AppendLimits, a.Name()) }
+		promising = append(xslices.Filter(promising, shortens), slices.DeleteFunc(promising, shortens)...)
 	}
 	best, rest := shortlist(promising)
 	for _, a := range rest {
 		explanation.Unconfirmed = append(explanation.Unconfirmed, a.params)
 	}
 	return s.comparison(best, explanation), nil
+}
+
+// tryAll tries what the user can change. Under a library's preset, it turns to designs that the library lacks only if
+// none of its options helps.
+func (s *screening) tryAll(ctx context.Context) ([]attempt, error) {
+	m := s.load.Matrix
+	// The reversals come first, because of two equal changes only the first is tried.
+	reversals := slices.DeleteFunc(m.Reversals(), s.wouldMislead)
+	changes := slices.DeleteFunc(m.Changes(s.baseline.Counters), s.wouldMislead)
+	if !s.dependsOnMachine() {
+		changes = slices.DeleteFunc(changes, func(c experiment.Change) bool { return c.SavesOnlyCPU })
+	}
+	var own, foreign [][]experiment.Change
+	hasOptions := len(results.OptionsOf(s.load.Experiment.Presets)) > 0
+	for _, parts := range s.candidates(slices.Concat(reversals, changes)) {
+		if c := experiment.Combine(parts); !hasOptions || c.Role != setting.RoleDesign {
+			own = append(own, parts)
+		} else if c.HasEvidence || s.outlook.pointsTo(c) || s.baseline.Outcome != results.OutcomeOK {
+			foreign = append(foreign, parts)
+		}
+	}
+
+	s.announceLength(time.Since(s.started), own)
+	attempts, err := s.try(ctx, own...)
+	if err != nil {
+		return nil, err
+	}
+	// Where no formula applies, changes can still hide each other.
+	alone := 1.0
+	for _, a := range attempts {
+		if slices.ContainsFunc(reversals, a.makesOnly) {
+			alone = max(alone, a.speedup)
+		}
+	}
+	combined, err := s.tryTogether(ctx, reversals, alone)
+	if attempts = append(attempts, combined...); err != nil || hasRemedy(attempts) {
+		return attempts, err
+	}
+	isRelaxedLimit := func(c experiment.Change) bool { return c.Role == setting.RoleTuning && c.Relaxes }
+	combined, err = s.tryTogether(ctx, xslices.Filter(changes, isRelaxedLimit), 1)
+	if attempts = append(attempts, combined...); err != nil || hasRemedy(attempts) {
+		return attempts, err
+	}
+
+	designs, err := s.try(ctx, foreign...)
+	return append(attempts, designs...), err
+}
+
+// candidates returns the parts of each attempt for which the arithmetic leaves room: one of the changes, or a pair.
+func (s *screening) candidates(changes []experiment.Change) [][]experiment.Change {
+	all := slices.Concat(slices.Collect(slices.Chunk(changes, 1)), s.outlook.pairs(changes))
+	return xslices.Filter(all, func(parts []experiment.Change) bool {
+		c := experiment.Combine(parts)
+		return c.Role == setting.RoleGuarantee || s.outlook.maxSpeedup(c) >= minSpeedup
+	})
+}
+
+// hasRemedy reports whether a setting that the user can choose has helped.
+func hasRemedy(attempts []attempt) bool {
+	return slices.ContainsFunc(attempts, func(a attempt) bool { return a.Role == setting.RoleTuning && a.gains() })
 }
 
 // measureBaseline measures the load as the user gave it.
@@ -124,18 +181,25 @@ func (s *screening) measureBaseline(ctx context.Context) error {
 	case t.Operations == 0:
 		return fmt.Errorf("nothing was measured: %s", t.Problem)
 	}
-	isByLatency := e.Metric == results.MetricAuto && results.IsLatency(run.Design.Groups[0].Goal.Metric)
-	if t.Overloaded && isByLatency { // its latency only grows with the window
-		e.SetMetric(results.MetricThroughput)
+	metric := run.Design.Groups[0].Goal.Metric
+	if t.Overloaded && e.Metric == results.MetricAuto && results.IsLatency(metric) { // it only grows with the window
+		metric = results.MetricThroughput
+		e.SetMetric(metric)
 	}
 	s.baseline = t
+	s.outlook = newOutlook(s.load.Matrix, t, metric)
 	return nil
+}
+
+// stalls reports whether the baseline has stalled on an oversized message.
+func (s *screening) stalls() bool {
+	return s.baseline.Limit != nil && s.baseline.Limit.Kind == results.LimitStalls
 }
 
 // wouldMislead reports whether a change can help the short life of a trial, but not a cluster in production.
 func (s *screening) wouldMislead(c experiment.Change) bool {
 	m := s.load.Matrix
-	if limit := s.baseline.Limit; limit != nil && limit.Kind == results.LimitStalls && !m.FitsAppends(c) {
+	if s.stalls() && !m.FitsAppends(c) {
 		return true // it may avoid this backlog, but the next one would stall again
 	}
 	// Only a young cluster can retain its whole history, so a node that joins needs a snapshot whatever
@@ -147,24 +211,28 @@ func (s *screening) wouldMislead(c experiment.Change) bool {
 	return c.Name() == param.LogRetention.Name && len(joins) > 0 && !hasFurtherSnapshots
 }
 
-// dependsOnMachine reports whether the speed of the machine matters to the baseline.
+// dependsOnMachine reports whether the speed of the machine matters to the baseline. However busy its CPUs are, it
+// does not if something else has capped its throughput.
 func (s *screening) dependsOnMachine() bool {
-	return s.load.Matrix.Variants[0].DependsOnMachine(s.baseline, s.load.Experiment.Metric)
+	return !s.outlook.isCapped() && s.load.Matrix.Variants[0].DependsOnMachine(s.baseline, s.load.Experiment.Metric)
 }
 
-// try measures each change once.
-func (s *screening) try(ctx context.Context, changes []experiment.Change) ([]attempt, error) {
-	m, ids := s.load.Matrix.WithChanges(changes)
+// try measures each candidate once, with all its parts.
+func (s *screening) try(ctx context.Context, candidates ...[]experiment.Change) ([]attempt, error) {
+	if len(candidates) == 0 {
+		return nil, nil
+	}
+	m, ids := s.load.Matrix.WithChanges(combineEach(candidates))
 	run, err := s.measure(ctx, m)
 	if err != nil {
 		return nil, err
 	}
 
 	analyzer := analysis.New(run)
-	attempts := make([]attempt, len(changes))
-	for i, change := range changes {
+	attempts := make([]attempt, len(candidates))
+	for i, parts := range candidates {
 		id := ids[i]
-		a := attempt{Change: change, wasTried: id != "", parts: []experiment.Change{change}}
+		a := attempt{Change: experiment.Combine(parts), wasTried: id != "", parts: parts}
 		if a.wasTried {
 			primary, secondary := analyzer.Speedups(id)
 			a.speedup, a.tailSpeedup = primary.Factor, secondary.Factor
@@ -177,70 +245,18 @@ func (s *screening) try(ctx context.Context, changes []experiment.Change) ([]att
 	return attempts, nil
 }
 
-// addCombinations adds the attempts that make several changes at once: all reversals, all relaxations, and the two
-// halves of pipelining.
-func (s *screening) addCombinations(
-	ctx context.Context, attempts []attempt, reversals []experiment.Change,
-) ([]attempt, error) {
-	best := 1.0
-	for _, a := range attempts[:len(reversals)] {
-		best = max(best, a.speedup)
+func combineEach(candidates [][]experiment.Change) []experiment.Change {
+	var changes []experiment.Change
+	for _, parts := range candidates {
+		changes = append(changes, experiment.Combine(parts))
 	}
-	combined, err := s.tryTogether(ctx, reversals, best)
-	// Two limits can hide each other even where better hardware helps, so they get a round of their own.
-	for _, roles := range [][]setting.Role{{setting.RoleTuning}, {setting.RoleTuning, setting.RoleHardware}} {
-		if err != nil {
-			return nil, err
-		}
-		attempts = append(attempts, combined...)
-		combined, err = s.tryTogether(ctx, relaxations(attempts, roles), 1)
-	}
-	if err != nil {
-		return nil, err
-	}
-	pipelined, err := s.tryPipelining(ctx, attempts)
-	return slices.Concat(attempts, combined, pipelined), err
-}
-
-// tryPipelining combines a stream with more appends in flight, if both were tried. A unary RPC and
-// inflight-messages=1 each make an append wait for the one before, so neither change may help alone.
-func (s *screening) tryPipelining(ctx context.Context, attempts []attempt) ([]attempt, error) {
-	var parts []experiment.Change
-	best := 1.0
-	for _, a := range attempts {
-		isStream := a.Name() == param.PeerTransport.Name && a.Fields[0].Value == param.TransportStream.Value
-		isDeeper := a.Name() == param.InflightMessages.Name && a.Relaxes
-		if a.wasTried && !a.isCombination() && (isStream || isDeeper) {
-			parts = append(parts, a.Change)
-			best = max(best, a.speedup)
-		}
-	}
-	return s.tryTogether(ctx, parts, best)
-}
-
-// relaxations returns the changes that relax something with one of the given roles. It returns nil if any change with
-// these roles has helped, or if none has the last of them.
-func relaxations(attempts []attempt, roles []setting.Role) []experiment.Change {
-	var parts []experiment.Change
-	for _, a := range attempts {
-		switch {
-		case !slices.Contains(roles, a.Role):
-		case a.gains():
-			return nil
-		case a.Relaxes:
-			parts = append(parts, a.Change)
-		}
-	}
-	if experiment.Combine(parts).Role != roles[len(roles)-1] {
-		return nil
-	}
-	return parts
+	return changes
 }
 
 // tryTogether makes several changes at once. It returns nothing if the best one alone, with the given speedup, does
 // as well.
 func (s *screening) tryTogether(ctx context.Context, parts []experiment.Change, alone float64) ([]attempt, error) {
-	if len(parts) < 2 || math.IsInf(alone, 1) {
+	if len(parts) < 2 || math.IsInf(alone, 1) || s.outlook.maxSpeedup(experiment.Combine(parts)) < minSpeedup*alone {
 		return nil, nil
 	}
 	all, err := s.tryParts(ctx, parts)

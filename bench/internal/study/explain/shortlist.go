@@ -1,26 +1,42 @@
 package explain
 
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"raftlab/bench/internal/experiment"
+	"raftlab/internal/xslices"
+	"raftlab/kv/setting"
+)
+
 const (
-	// shortlistedSettings is for how many settings of each role the comparison confirms the gain. A user changes
-	// one setting at a time, and the second covers for one that was only lucky.
-	shortlistedSettings = 2
-	// minLead is the factor by which a gain must exceed another to outrank it. Changes that remove the same
-	// bottleneck gain alike, and chance would decide which of them stays.
+	// maxConfirmed is the number of changes that the comparison confirms. A user makes one change at a time, and the
+	// second covers for one that was only lucky.
+	maxConfirmed = 2
+	// minLead is the factor by which a gain must exceed that of another setting to outrank it. Changes that remove the
+	// same bottleneck gain alike, and chance would decide which of them stays.
 	minLead = 1.02
 )
 
-// shortlist divides the promising changes into the best of each role and the rest. It keeps their order.
-// Combinations are few, and always among the best. They are nobody's rivals, or else each would lend its gain to
-// the setting that names it, and displace another.
+// shortlist selects at most maxConfirmed of the promising changes, and returns the others from the best to the worst.
+// Of several values of one setting, it keeps only one. Among equal gains, it prefers the change that comes first.
+//
+// What the user can choose comes first. Other hardware, another design or another load only shows what limits the
+// load, so it is confirmed only if it has clearly gained more than every setting.
 func shortlist(promising []attempt) (best, rest []attempt) {
-	for _, a := range promising {
-		var rivals []attempt
-		for _, other := range promising {
-			if other.Role == a.Role && !other.isCombination() {
-				rivals = append(rivals, other)
-			}
+	promising = oneValueEach(promising)
+	withRoles := func(roles ...setting.Role) (attempts []attempt) {
+		for _, role := range roles {
+			attempts = append(attempts, xslices.Filter(promising, func(a attempt) bool { return a.Role == role })...)
 		}
-		if a.isCombination() || rankOfSetting(a.Name(), rivals) < shortlistedSettings || a.hasBestTail(rivals) {
+		return rank(attempts)
+	}
+	settings := withRoles(setting.RoleTuning)
+	others := withRoles(setting.RoleHardware, setting.RoleDesign, setting.RoleLoad)
+	for _, a := range slices.Concat(withRoles(setting.RoleGuarantee), settings, others) {
+		isOutdone := !a.isChoice() && len(settings) > 0 && a.gain() <= minSpeedup*settings[0].gain()
+		if len(best) < maxConfirmed && !isOutdone {
 			best = append(best, a)
 		} else {
 			rest = append(rest, a)
@@ -29,30 +45,54 @@ func shortlist(promising []attempt) (best, rest []attempt) {
 	return best, rest
 }
 
-// rankOfSetting returns how many settings gained more than the best value of the named one. Its values share a
-// rank, because the judge has to see the default to prefer it to a value that measures alike. Nothing outranks
-// a change that makes a failing load work, whose gain is infinite.
-func rankOfSetting(name string, attempts []attempt) int {
-	speedups := map[string]float64{}
+// oneValueEach keeps one of the attempts that change the same settings in the same role. That is the first which one
+// trial cannot tell from the best, so that undoing a flag and a default value are preferred.
+func oneValueEach(attempts []attempt) (kept []attempt) {
 	for _, a := range attempts {
-		speedups[a.Name()] = max(speedups[a.Name()], a.speedup)
-	}
-	rank := 0
-	for _, speedup := range speedups {
-		if speedup > minLead*speedups[name] {
-			rank++
+		rivals := xslices.Filter(attempts, func(other attempt) bool {
+			return other.Role == a.Role && slices.Equal(namesOf(other.parts), namesOf(a.parts))
+		})
+		if rivals[firstNearBest(rivals, minSpeedup)].makesOnly(a.Change) {
+			kept = append(kept, a)
 		}
 	}
-	return rank
+	return kept
 }
 
-// hasBestTail reports whether a improves a tail, and no rival does so more. That holds for every change that ends
-// an overload.
-func (a attempt) hasBestTail(rivals []attempt) bool {
-	for _, other := range rivals {
-		if other.tailSpeedup > a.tailSpeedup {
-			return false
-		}
+// namesOf returns the sorted names of the settings that some changes are about.
+func namesOf(changes []experiment.Change) []string {
+	var names []string
+	for _, c := range changes {
+		names = append(names, c.Name())
 	}
-	return a.tailSpeedup > 1
+	return slices.Sorted(slices.Values(names))
+}
+
+// rank orders attempts by their gains. It modifies its argument.
+func rank(attempts []attempt) (ranking []attempt) {
+	for len(attempts) > 0 {
+		i := firstNearBest(attempts, minLead)
+		ranking = append(ranking, attempts[i])
+		attempts = slices.Delete(attempts, i, i+1)
+	}
+	return ranking
+}
+
+// firstNearBest returns the index of the first attempt whose gain is within a factor of the largest.
+func firstNearBest(attempts []attempt, factor float64) int {
+	best := slices.MaxFunc(attempts, func(a, b attempt) int { return cmp.Compare(a.gain(), b.gain()) })
+	return slices.IndexFunc(attempts, func(a attempt) bool { return a.gain()*factor >= best.gain() })
+}
+
+// gain returns the speedup, which is infinite if the attempt makes a failing load work, or ends an overload.
+func (a attempt) gain() float64 {
+	if math.IsInf(a.tailSpeedup, 1) {
+		return a.tailSpeedup
+	}
+	return a.speedup
+}
+
+// isChoice reports whether the user can make the change with a setting or an option.
+func (a attempt) isChoice() bool {
+	return a.Role == setting.RoleTuning || a.Role == setting.RoleGuarantee
 }

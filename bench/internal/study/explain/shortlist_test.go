@@ -25,35 +25,51 @@ func TestOnlyTheBestChangesAreConfirmed(t *testing.T) {
 		system system
 		want   []string
 	}{
-		"two settings of each kind": {
-			system: system{settings: "link-delay: 2ms, link-bandwidth: 2MB/s, storage: wal", gains: gains{
-				"calls=batched": 1.5, "codec=zero-copy": 1.2, "batching=adaptive": 1.3,
-				"link-delay=1ms": 1.6, "link-bandwidth=4MB/s": 1.7, "disk-delay=500µs": 1.8,
+		"settings before hardware": {
+			system: system{settings: "link-delay: 2ms, storage: wal", gains: gains{
+				"calls=batched": 1.5, "codec=zero-copy": 1.2, "batching=adaptive": 1.35, "link-delay=1ms": 2,
 			}},
-			want: []string{"calls=batched", "batching=adaptive", "link-bandwidth=4MB/s", "disk-delay=500µs"},
+			want: []string{"calls=batched", "batching=adaptive"},
 		},
-		"all values of a setting": {
+		"hardware that gains more than the only setting": {
+			system: system{settings: "link-delay: 2ms, storage: wal", gains: gains{
+				"calls=batched": 1.2, "link-delay=1ms": 1.5, "disk-delay=500µs": 2,
+			}},
+			want: []string{"calls=batched", "disk-delay=500µs"},
+		},
+		"no hardware that gains as much as a setting": {
+			system: system{settings: "link-delay: 2ms", gains: gains{"calls=batched": 2, "link-delay=1ms": 2.1}},
+			want:   []string{"calls=batched"},
+		},
+		"of one setting, the default if it comes close": {
 			system: system{settings: "batching: none", gains: gains{
-				"batching=greedy": 2, "batching=adaptive": 2.3, "calls=batched": 2.2, "codec=zero-copy": 2.1,
+				"batching=greedy": 2.1, "batching=adaptive": 2.3, "calls=batched": 2.2,
 			}},
-			want: []string{"batching=greedy", "batching=adaptive", "calls=batched"},
+			want: []string{"batching=greedy", "calls=batched"},
 		},
-		"a tie": {
-			system: system{gains: gains{"calls=batched": 2.02, "batching=adaptive": 2.01, "codec=zero-copy": 2}},
-			want:   []string{"calls=batched", "batching=adaptive", "codec=zero-copy"},
-		},
-		"a combination besides two settings": {
+		"a combination like any other change": {
 			system: system{flags: "batching=none codec=zero-copy", gains: gains{
 				"batching=greedy": 1.2, "codec=proto": 1.5, "calls=batched": 1.3,
 			}},
-			want: []string{"codec=proto", "calls=batched", "codec=proto batching=greedy"},
+			want: []string{"codec=proto", "batching=greedy codec=proto"},
 		},
-		"the best tail": {
-			system: system{
-				gains:     gains{"calls=batched": 1.5, "codec=zero-copy": 1.2},
-				tailGains: gains{"calls=batched": 1.5, "batching=adaptive": 3, "peer-transport=unary": 2},
-			},
-			want: []string{"calls=batched", "codec=zero-copy", "batching=adaptive"},
+		"of one setting, a value that is clearly better": {
+			system: system{settings: "batching: none", gains: gains{"batching=greedy": 2, "batching=adaptive": 2.3}},
+			want:   []string{"batching=adaptive"},
+		},
+		"a design before a load that gains as much": {
+			system: system{settings: "storage: wal", gains: gains{
+				"clients=128": 2.02, "raft-loop=early-apply": 2, "disk-delay=500µs": 2,
+			}},
+			want: []string{"disk-delay=500µs", "raft-loop=early-apply"},
+		},
+		"smaller appends before other cures of a stall": {
+			system: system{settings: "chunking: none", cures: "max-message-size=16MiB chunking=fragment append-size=2MiB"},
+			want:   []string{"append-size=2MiB", "append-size=8MiB max-message-size=16MiB"},
+		},
+		"a gain in the tail alone": {
+			system: system{gains: gains{"calls=batched": 1.5}, tailGains: gains{"batching=adaptive": 3}},
+			want:   []string{"calls=batched", "batching=adaptive"},
 		},
 		"no tail that costs throughput": {
 			system: system{
@@ -62,9 +78,9 @@ func TestOnlyTheBestChangesAreConfirmed(t *testing.T) {
 			},
 			want: []string{"calls=batched"},
 		},
-		"all that make the load work": {
+		"the first two that make the load work": {
 			system: system{cures: "codec=zero-copy calls=batched batching=adaptive"},
-			want:   []string{"codec=zero-copy", "calls=batched", "batching=adaptive"},
+			want:   []string{"codec=zero-copy", "batching=adaptive"},
 		},
 		"none that only postpones a stall": {
 			system: system{settings: "chunking: none", cures: "chunking=fragment append-size=2MiB batching=none"},
@@ -80,7 +96,7 @@ func TestOnlyTheBestChangesAreConfirmed(t *testing.T) {
 
 func TestOnlyPromisingChangesAreMentioned(t *testing.T) {
 	r, _ := system{gains: map[string]float64{
-		"calls=batched": 1.5, "batching=adaptive": 1.3, "codec=zero-copy": 1.2,
+		"calls=batched": 1.5, "batching=adaptive": 1.35, "codec=zero-copy": 1.2,
 	}}.explain(t)
 	assert.Equal(t, []map[string]string{{"codec": "zero-copy"}}, r.Run.Experiment.Explanation.Unconfirmed)
 	assert.Equal(t, []string{"One trial also suggested a gain from codec=zero-copy."}, r.Findings.Tables[0].Notes)
@@ -88,7 +104,7 @@ func TestOnlyPromisingChangesAreMentioned(t *testing.T) {
 
 func TestDroppedChangeIsNamedByItsEffectiveValue(t *testing.T) {
 	r, _ := system{flags: "chunk-size=4KiB", gains: map[string]float64{
-		"calls=batched": 1.5, "batching=adaptive": 1.3, "chunk-size=1MiB": 1.2,
+		"calls=batched": 1.5, "batching=adaptive": 1.35, "chunk-size=1MiB": 1.2,
 	}}.explain(t)
 	assert.Equal(t, "One trial also suggested a gain from chunk-size=1MiB.", r.Findings.Tables[0].Notes[0])
 }

@@ -1,0 +1,153 @@
+package explain_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+
+	"raftlab/bench/internal/lab"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/testsupport/labtest"
+)
+
+// screened returns the names of the changes that get a trial.
+func (s system) screened(t *testing.T) []string {
+	t.Helper()
+	screening := &labtest.Lab{Complete: s.complete}
+	screen(t, s.load(t), screening)
+	var names []string
+	for _, j := range screening.Jobs()[1:] {
+		names = append(names, j.Variant.Name)
+	}
+	return names
+}
+
+// The fake cluster has 1,000 ops/s, which with values of 10 kB fill a link of 10 MB/s.
+const fullLink = "link-bandwidth=10MB/s link-delay=1ms value-size=10kB keys=10 "
+
+func TestFullLinkLeavesRoomOnlyForAFasterOne(t *testing.T) {
+	s := system{flags: fullLink, reached: "chunk_size_reached log_retention_reached inflight_messages_reached"}
+	assert.Equal(t, []string{"link-bandwidth=20MB/s"}, s.screened(t))
+}
+
+func TestOnlyWhatCanHelpIsTried(t *testing.T) {
+	type gains = map[string]float64
+	for name, tt := range map[string]struct {
+		system      system
+		tried, left string // names of variants, separated by commas
+	}{
+		"compression on a full link": {
+			system: system{flags: fullLink + "value-compressibility=0.5"}, tried: "compression=zstd",
+		},
+		"a link that the load does not fill": {
+			system: system{flags: "link-bandwidth=15MB/s link-delay=1ms value-size=10kB"}, tried: "batching=none",
+		},
+		"a baseline far above its ceiling": {
+			system: system{flags: "link-bandwidth=5MB/s link-delay=1ms value-size=10kB"}, tried: "batching=none",
+		},
+		"two limits that hide each other": {
+			system: system{flags: fullLink + "nic-bandwidth=20MB/s"},
+			tried:  "nic-bandwidth=40MB/s link-bandwidth=20MB/s", left: "link-bandwidth=20MB/s, nic-bandwidth=40MB/s",
+		},
+		"small writes may gain on a full link": {
+			system: system{flags: "link-bandwidth=10MB/s link-delay=1ms large-value-size=1MB"},
+			tried:  "chunking=paced chunk-size=32KiB",
+		},
+		"events may decide on a full link": {
+			system: system{flags: fullLink + "events=slow+2+by+1ms+at+1ms+for+1ms"}, tried: "batching=none",
+		},
+		"a load that fails on a full link": {
+			system: system{flags: fullLink, cures: "batching=none"}, tried: "batching=none",
+		},
+		"a p99 that is all round trip": { // the fake p99 is 10 ms
+			system: system{flags: "link-delay=5ms rate=1000", tailGains: gains{}},
+			tried:  "link-delay=2.5ms", left: "batching=none",
+		},
+		"a p99 above the round trip": {
+			system: system{flags: "link-delay=2ms rate=1000", tailGains: gains{}}, tried: "batching=none",
+		},
+		"a free CPU":           {system: system{flags: "link-delay=1ms cores=0"}, left: "codec=zero-copy"},
+		"a CPU that may limit": {system: system{flags: "link-delay=1ms"}, tried: "codec=zero-copy"},
+		"a single client":      {system: system{flags: "storage=wal disk-delay=500us clients=1"}, tried: "clients=4"},
+
+		"a design to which the arithmetic points": {
+			system: system{flags: "preset=etcd disk-delay=20ms"}, tried: "batching=adaptive", left: "lanes=shared",
+		},
+		"a design that would lower the latency": {
+			system: system{flags: "preset=hashicorp-raft disk-delay=4ms rate=1000", tailGains: gains{}},
+			tried:  "raft-loop=blocking",
+		},
+		"a design to which a counter points": {
+			system: system{flags: "preset=etcd op=get", reached: "inflight_read_rounds_reached"},
+			tried:  "inflight-read-rounds=4",
+		},
+		"no design if an option helps": {
+			system: system{
+				flags: "preset=etcd disk-delay=10ms link-delay=1ms", reached: "tcp_buffer_reached",
+				gains: gains{"tcp-buffer=16MiB": 1.2},
+			},
+			left: "batching=adaptive",
+		},
+		"a design of raftkv beside its settings": {
+			system: system{flags: "storage=wal", gains: gains{"batching=adaptive": 2}}, tried: "raft-loop=early-apply",
+		},
+		"no relaxation of all limits if one helps": {
+			system: system{
+				flags: "link-delay=1ms", reached: "tcp_buffer_reached batch_count_reached",
+				gains: gains{"tcp-buffer=16MiB": 2},
+			},
+			left: "tcp-buffer=16MiB batch-count=16384",
+		},
+		"no step that the arithmetic rules out": { // 64 KiB carry 1,000 ops/s
+			system: system{
+				flags: "link-delay=2ms value-size=14kB tcp-buffer=64KiB", gains: gains{"tcp-buffer=4MiB": 10},
+			},
+			tried: "tcp-buffer=1MiB", left: "tcp-buffer=256KiB",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			names := tt.system.screened(t)
+			for name := range strings.SplitSeq(tt.tried, ", ") {
+				if name != "" {
+					assert.Contains(t, names, name)
+				}
+			}
+			for name := range strings.SplitSeq(tt.left, ", ") {
+				assert.NotContains(t, names, name)
+			}
+		})
+	}
+}
+
+func TestScreeningHasABriefWindow(t *testing.T) {
+	for flags, want := range map[string]time.Duration{
+		"":                                  250 * time.Millisecond,
+		"rate=100":                          time.Minute,
+		"link-delay@3=5ms":                  time.Minute,
+		"events=slow+2+by+1ms+at+1s+for+1s": time.Minute,
+		"metric=p99":                        time.Minute,
+	} {
+		flags, byLatency := strings.CutSuffix(flags, "metric=p99")
+		load := runnerFor(t, "op=get link-delay=1ms "+flags)
+		load.Experiment.Measure.FixDuration(time.Minute)
+		if byLatency {
+			load.Experiment.SetMetric(results.MetricP99)
+		}
+		screening := &labtest.Lab{}
+		comparison := screen(t, load, screening)
+		for _, b := range screening.Batches {
+			assert.Equal(t, want, b.Window, flags)
+			assert.Equal(t, lab.BriefLengths, b.Policy.Lengths, "the lab may end it sooner")
+		}
+		assert.Equal(t, time.Minute, comparison.Plan().Batches[0].Window, flags)
+	}
+}
+
+func TestLoadAtItsCeilingNeedsNoControl(t *testing.T) {
+	for flags, want := range map[string]int{fullLink: 0, "link-bandwidth=15MB/s value-size=10kB": 1} {
+		r, _ := system{flags: flags, gains: map[string]float64{"link-bandwidth=20MB/s": 2, "batching=none": 2}}.explain(t)
+		assert.Len(t, r.Run.Design.Controls(), want, flags)
+	}
+}
