@@ -17,6 +17,7 @@ package metric
 import (
 	"reflect"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -59,11 +60,10 @@ func (m Metric) IsDuration() bool { return m.Unit() == "nanos" }
 // as 0 or 1) or a *Histogram. If metrics is a pointer, a field may also be an atomic.Uint64 or a
 // Histogram. Each panics for any other type.
 func Each(metrics any, f func(Metric)) {
-	for field, value := range reflect.Indirect(reflect.ValueOf(metrics)).Fields() {
-		m, ok := parseTags(field.Tag)
-		if !ok {
-			continue
-		}
+	whole := reflect.Indirect(reflect.ValueOf(metrics))
+	for _, field := range taggedFieldsOf(whole.Type()) {
+		m := field.metric
+		value := whole.Field(field.index)
 		if value.Kind() == reflect.Struct {
 			value = value.Addr() // atomics must not be copied
 		}
@@ -84,6 +84,31 @@ func Each(metrics any, f func(Metric)) {
 		}
 		f(m)
 	}
+}
+
+// taggedField is a field of a struct that declares a metric.
+type taggedField struct {
+	index  int
+	metric Metric // without a value
+}
+
+// taggedFields maps a reflect.Type to its []taggedField. Parsing the tags would take a third of the CPU time
+// of a status request.
+var taggedFields sync.Map
+
+func taggedFieldsOf(t reflect.Type) []taggedField {
+	cached, _ := taggedFields.Load(t)
+	fields, isCached := cached.([]taggedField)
+	if isCached {
+		return fields
+	}
+	for i := range t.NumField() {
+		if m, ok := parseTags(t.Field(i).Tag); ok {
+			fields = append(fields, taggedField{index: i, metric: m})
+		}
+	}
+	taggedFields.Store(t, fields)
+	return fields
 }
 
 // parseTags returns the metric that a field's tags declare, if any.
