@@ -51,6 +51,9 @@ type Config struct {
 	// Meter measures the CPU time for Cores, which takes a process that runs nothing else. raftbench
 	// provides it.
 	Meter *simcpu.Meter
+	// NoRestarts makes [Cluster.Restart] fail. A node of the [Simulated] topology without Cores then discards
+	// its WAL, which nothing will read. One with Cores still writes it, because that is part of its CPU time.
+	NoRestarts bool
 	// ClientDelay is the emulated one-way latency between a [Cluster.Client] and each node. It can also be
 	// a key of PerNode.
 	ClientDelay time.Duration `setting:"client-delay" group:"hardware" role:"hardware" scope:"host" needs:"target=raftkv" max:"250ms" evidence:"always" usage:"emulated one-way network latency between the clients and each node, which is half the round-trip time. If it differs between nodes, as with client-delay@3=40ms, follower and stale reads go to the nearest ones"`

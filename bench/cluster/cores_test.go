@@ -1,6 +1,9 @@
 package cluster_test
 
 import (
+	"bytes"
+	"os"
+	"path/filepath"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -55,6 +58,35 @@ func TestCoresDelayEachNode(t *testing.T) {
 		_, err = kv.Put(t.Context(), []byte("key"), nil)
 		require.NoError(t, err)
 	})
+}
+
+// Writing the WAL is a part of a node's CPU time, and a restart reads it.
+func TestWALIsDiscardedOnlyWithoutCoresAndRestarts(t *testing.T) {
+	value := []byte("a value that no header contains")
+	for _, noRestarts := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			c := startSimulated(t, cluster.Config{
+				Nodes:      2,
+				PerNode:    map[string]string{"cores@1": "4"},
+				Meter:      simcpu.NewMeter(new(steadyProcess)),
+				NoRestarts: noRestarts,
+			}, "storage=wal")
+			_, err := newClient(t, c).Put(t.Context(), []byte("key"), value)
+			require.NoError(t, err)
+			for id, isWritten := range map[uint64]bool{1: true, 2: !noRestarts} {
+				wal, err := os.ReadFile(filepath.Join(c.DataDir(id), "journal-0000000001"))
+				require.NoError(t, err)
+				assert.Equal(t, isWritten, bytes.Contains(wal, value), "node %d with NoRestarts=%t", id, noRestarts)
+			}
+
+			require.NoError(t, c.Node(2).Kill())
+			if _, err = c.Restart(t.Context(), 2); noRestarts {
+				assert.ErrorContains(t, err, "node 2 cannot restart, because the cluster was started with Config.NoRestarts")
+			} else {
+				assert.NoError(t, err)
+			}
+		})
+	}
 }
 
 func TestCoresRequireAMeter(t *testing.T) {

@@ -48,8 +48,8 @@
 //	})
 //
 // Computing takes no time there. Each hop takes a random 25 to 75 µs, which is part of any link-delay.
-// A WAL consists of real files, but its fsyncs do not reach the disk. By default, the nodes size their
-// buffers for memory-limit=16GiB, whatever the machine has.
+// A WAL consists of real files, but its fsyncs do not reach the disk; see also [Config.NoRestarts]. By
+// default, the nodes size their buffers for memory-limit=16GiB, whatever the machine has.
 //
 // Use and close the cluster and its clients within the bubble. A client that does not come from
 // [Cluster.Client] needs [Cluster.DialOption] or [Cluster.Dial]. The clock stands still while any

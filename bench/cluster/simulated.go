@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"raftlab/internal/simcpu"
-	"raftlab/internal/simnet"
 	"raftlab/kv/node"
 )
 
@@ -23,7 +21,10 @@ const (
 
 // startSimulatedNode starts a node on a host of its own. The host's name is an IP address, because
 // clients and nodes would ask the real DNS about any other.
-func startSimulatedNode(network *simnet.Network, cpu *simcpu.CPU, seed uint64, cfg node.Config) (*Node, error) {
+func (c *Cluster) startSimulatedNode(cfg node.Config) (*Node, error) {
+	network := c.network
+	cores := c.cfg.CoresOf(cfg.ID)
+	cpu := c.cfg.Meter.NewCPU(cores)
 	host := fmt.Sprintf("127.1.%d.%d", cfg.ID/256, cfg.ID%256)
 	network.SetCPU(host, cpu)
 	cfg.Addr = host + ":1"
@@ -36,9 +37,11 @@ func startSimulatedNode(network *simnet.Network, cpu *simcpu.CPU, seed uint64, c
 		ClientDial:     network.Dialer(host),
 		PeerDial:       network.Dialer(host),
 		UnsafeNoFsync:  true,
-		DiskSeed:       &seed,
+		DiskSeed:       new(c.cfg.Seed),
 		WrapDiskWait:   cpu.Block,
 		RecordingClock: cpu.Charge,
+
+		UnsafeDiscardWAL: c.cfg.NoRestarts && cores == 0,
 	}
 	if cfg.HTTPAddr != "" {
 		opts.Config.HTTPAddr = host + ":3"

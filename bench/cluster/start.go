@@ -18,9 +18,9 @@ const maxStartAttempts = 5
 // Restart restarts a node that has exited, with the same addresses and data directory, and returns
 // the new Node. It does not wait for the node to catch up. The context bounds only the startup.
 //
-// Restart fails without storage=wal, and if the node is still running or cannot start. It returns
-// [ErrUnsupported] for an unknown ID, for an adopted cluster, and in the [Kubernetes] and [External]
-// topologies.
+// Restart fails without storage=wal, with [Config.NoRestarts], and if the node is still running or cannot
+// start. It returns [ErrUnsupported] for an unknown ID, for an adopted cluster, and in the [Kubernetes] and
+// [External] topologies.
 func (c *Cluster) Restart(ctx context.Context, id uint64) (*Node, error) {
 	return c.RestartWith(ctx, id, c.cfg.Node)
 }
@@ -36,6 +36,8 @@ func (c *Cluster) RestartWith(ctx context.Context, id uint64, cfg node.Config) (
 	case c.cfg.Node.Storage != node.StorageWAL || cfg.Storage != node.StorageWAL:
 		return nil, fmt.Errorf("restarting node %d requires storage=wal: with storage=memory, it would return "+
 			"without its data and be rejected; use AddLearner to add a new node instead", id)
+	case c.cfg.NoRestarts:
+		return nil, fmt.Errorf("node %d cannot restart, because the cluster was started with Config.NoRestarts", id)
 	case !previous.Exited():
 		return nil, fmt.Errorf("node %d is still running", id)
 	}
@@ -93,7 +95,7 @@ func (c *Cluster) startNode(ctx context.Context, id uint64, previous *Node, cfg 
 	var n *Node
 	var err error
 	if c.network != nil {
-		n, err = startSimulatedNode(c.network, c.cfg.Meter.NewCPU(c.cfg.CoresOf(id)), c.cfg.Seed, cfg)
+		n, err = c.startSimulatedNode(cfg)
 	} else {
 		n, err = c.startOnLoopback(ctx, previous, cfg)
 	}

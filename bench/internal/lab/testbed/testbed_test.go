@@ -12,6 +12,7 @@ import (
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/driver/builtin"
+	"raftlab/bench/internal/experiment/variant"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/testsupport/clustertest"
 	labv1 "raftlab/proto/raftlab/lab/v1"
@@ -124,4 +125,25 @@ func TestCancelOnExit(t *testing.T) {
 	require.NoError(t, b.Nodes.Node(2).Kill())
 	<-alive.Done()
 	assert.EqualError(t, context.Cause(alive), "node 2 exited")
+}
+
+// Even without a restart event, the read-back restarts nodes if there is no quorum.
+func TestOnlySimulationsThatEndNoProcessRuleOutRestarts(t *testing.T) {
+	for _, tt := range []struct {
+		topology, events string
+		want             bool
+	}{
+		{topology: cluster.Simulated, want: true},
+		{topology: cluster.Simulated, events: "join at 1s", want: true},
+		{topology: cluster.Simulated, events: "kill leader at 1s"},
+		{topology: cluster.MultiProcess},
+	} {
+		s := &variant.Spec{Cluster: cluster.Config{Topology: tt.topology}}
+		if tt.events != "" {
+			require.NoError(t, s.Events.UnmarshalText([]byte(tt.events)))
+		}
+		cfg, err := clusterConfig(&Site{}, Spec{Variant: s}, "")
+		require.NoError(t, err)
+		assert.Equal(t, tt.want, cfg.NoRestarts, "%+v", tt)
+	}
 }
