@@ -33,8 +33,8 @@ type Process interface {
 	CPUTime() time.Duration
 	// Time calls work, and returns the CPU time that it took.
 	Time(work func()) time.Duration
-	// Collect collects garbage if that is due, and returns the CPU time that the collection took, or 0.
-	// Any other time that it takes is free.
+	// Collect collects garbage if that is due, and returns the CPU time that the hosts have to pay for
+	// that, or 0 if it was not due. Any other time that it takes is free.
 	Collect() time.Duration
 }
 
