@@ -31,7 +31,7 @@ type Route struct {
 	// DelaysReads applies the link's delay, but no bandwidth, to the opposite direction too.
 	DelaysReads bool
 	// Synchronous makes each write wait until its bytes have arrived, so that a process that exits
-	// loses none. With a delay, that would limit the throughput.
+	// loses none. With a delay, that would limit the throughput. In virtual time, an alert of TLS does not wait.
 	Synchronous bool
 	// MaxInFlight is the number of undelivered bytes at which a write waits, or 0 if flow control
 	// bounds them.
@@ -198,7 +198,8 @@ func (c *Conn) write(b []byte) (written int, err error) {
 		}
 		written += n
 	}
-	if c.route.Synchronous && c.isQueueing {
+	mayStopClock := c.overdraft > 0 && timer.IsVirtual() // see mayBeAlert
+	if c.route.Synchronous && c.isQueueing && !mayStopClock {
 		err = c.outgoing.flush()
 	}
 	return written, err

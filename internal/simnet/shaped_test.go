@@ -1,12 +1,14 @@
 package simnet
 
 import (
+	"io"
 	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"raftlab/internal/shaper"
 )
@@ -34,4 +36,23 @@ func TestHopIsPartOfAGivenDelay(t *testing.T) {
 			assert.NoError(t, a.Close())
 		})
 	}
+}
+
+// A gRPC server holds a mutex while TLS sends its alert, so a wait could stop the clock.
+func TestAlertDoesNotWaitOnASynchronousRoute(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, b := connect(t, New(1))
+		link := shaper.New(time.Millisecond, 0, 0, nil)
+		a = shaper.NewConn(a, shaper.Route{Link: func() *shaper.Shaper { return link }, Synchronous: true})
+		start := time.Now()
+		require.NoError(t, a.SetWriteDeadline(start.Add(5*time.Second)))
+		_, err := a.Write([]byte("alert"))
+		require.NoError(t, err)
+		assert.Zero(t, time.Since(start))
+
+		require.NoError(t, a.Close())
+		received, err := io.ReadAll(b)
+		require.NoError(t, err)
+		assert.Equal(t, "alert", string(received))
+	})
 }
