@@ -12,7 +12,6 @@ import (
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/lab"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/results/rundir"
 	"raftlab/kv/setting"
 )
 
@@ -35,10 +34,17 @@ type Runner struct {
 
 	// These are set when the run starts.
 	lab      Lab
-	dir      *rundir.Dir
+	store    Store
+	path     string // of the run's directory
 	observer Observer
 	clock    clock
 	jobs     []lab.Job // of the plan, in order
+}
+
+// Store keeps the record of a run. Its methods are those of a run directory.
+type Store interface {
+	WriteRun(run *results.Run) error
+	Err() error
 }
 
 // NewRun returns the record of a run that has not started. The caller adds its ID, its command, its
@@ -88,6 +94,7 @@ func (r *Runner) Plan() Plan { return r.schedule.Plan() }
 // incomplete. If ctx is done, it records what [lab.Lab.Measure] has kept, and returns ctx.Err().
 func (r *Runner) Execute(ctx context.Context, cfg lab.Config, observer Observer) error {
 	defer cfg.Dir.Close()
+	r.path = cfg.Dir.Path
 	r.begin(cfg.Dir, observer)
 	l := lab.New(cfg, r.Planner, r.Run, r.observer.Notify)
 	if err := r.save(); err != nil {
@@ -100,18 +107,17 @@ func (r *Runner) Execute(ctx context.Context, cfg lab.Config, observer Observer)
 	return r.end(err)
 }
 
-// Simulate is like Execute with a lab that needs no closing, such as a fake one.
-func (r *Runner) Simulate(ctx context.Context, l Lab, dir *rundir.Dir, observer Observer) error {
-	defer dir.Close()
-	r.begin(dir, observer)
+// Simulate is like Execute with a lab and a store that need no closing, such as fake ones.
+func (r *Runner) Simulate(ctx context.Context, l Lab, store Store, observer Observer) error {
+	r.begin(store, observer)
 	r.lab = l
 	return r.end(r.schedule.Run(ctx))
 }
 
 // begin completes the record with its variants, its plan, and the warnings that are known before the
 // first trial.
-func (r *Runner) begin(dir *rundir.Dir, observer Observer) {
-	r.dir = dir
+func (r *Runner) begin(store Store, observer Observer) {
+	r.store = store
 	r.observer = observer
 	run := r.Run
 	run.Started = cmp.Or(run.Started, time.Now()) // a study may have begun before its runner
@@ -168,7 +174,7 @@ func (r *Runner) Measure(ctx context.Context, b lab.Batch, retry func(lab.Batch,
 	planned := r.plannedTrials(b)
 	r.clock.take(planned)
 	for attempt := 0; ; attempt++ {
-		if err := r.dir.Err(); err != nil {
+		if err := r.store.Err(); err != nil {
 			return err
 		}
 		b.Attempt = attempt
@@ -214,7 +220,7 @@ func (r *Runner) record(trials []results.Trial) {
 		r.Run.Trials = append(r.Run.Trials, trials[i])
 	}
 	r.Run.TrialsCompleted = len(r.Run.Trials)
-	_ = r.save() // r.dir keeps the error
+	_ = r.save() // r.store keeps the error
 }
 
 // notifyOfProblem reports the first failed or invalid trial of each variant, so that a user whose
@@ -231,7 +237,7 @@ func (r *Runner) notifyOfProblem(t *results.Trial) {
 	}
 	if r.Experiment.IsPlain() && r.Run.Experiment.Repetitions == 1 { // the result follows at once, with the reason
 		if len(t.Logs) > 0 {
-			r.observer.Notify("the logs of the servers are in " + filepath.Join(r.dir.Path, filepath.Dir(t.Logs[0])))
+			r.observer.Notify("the logs of the servers are in " + filepath.Join(r.path, filepath.Dir(t.Logs[0])))
 		}
 		return
 	}
@@ -248,5 +254,5 @@ func (r *Runner) expect(batches []lab.Batch) {
 	r.Run.TrialsPlanned = len(r.Run.Trials) + len(r.clock.pending)
 }
 
-// save writes the run to its directory.
-func (r *Runner) save() error { return r.dir.WriteRun(r.Run) }
+// save writes the run to its store.
+func (r *Runner) save() error { return r.store.WriteRun(r.Run) }

@@ -101,7 +101,7 @@ func recordRandomRun(t *testing.T, source string, seed uint64) string {
 		}
 	}
 
-	l := labtest.Lab{Complete: func(j lab.Job, trial *results.Trial) {
+	l := labtest.Lab{Dir: t.TempDir(), Complete: func(j lab.Job, trial *results.Trial) {
 		b := behaviors[fmt.Sprint(j.Variant.Params)]
 		scatter := func(x float64) float64 { return x * math.Exp(b.noise*random.NormFloat64()) }
 		trial.OpsPerS = scatter(b.opsPerS)

@@ -14,7 +14,6 @@ import (
 
 	"raftlab/bench/internal/lab"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/results/rundir"
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/explain"
 	"raftlab/bench/internal/testsupport/labtest"
@@ -70,9 +69,7 @@ func TestLongRunIsAnnouncedAfterItsBaseline(t *testing.T) {
 		var first string
 		synctest.Test(t, func(t *testing.T) {
 			_, err := explain.Screen(t.Context(), load, func(ctx context.Context, round *study.Runner) error {
-				dir, err := rundir.Create(t.TempDir())
-				require.NoError(t, err)
-				return round.Simulate(ctx, screening, dir, screening)
+				return round.Simulate(ctx, screening, labtest.Discard{}, screening)
 			}, func(line string) { first = cmp.Or(first, line) })
 			require.NoError(t, err)
 		})

@@ -25,7 +25,7 @@ type Lab struct {
 	// 1000 ops/s. Complete may sleep to make it take longer.
 	Complete func(j lab.Job, t *results.Trial)
 
-	// Dir is the directory of the run.
+	// Dir, if not empty, is the directory to which [Lab.Run] saves the run.
 	Dir string
 	// Batches are the batches that have been measured.
 	Batches []lab.Batch
@@ -63,11 +63,24 @@ func NewRunner(t *testing.T, s study.Study, source string) *study.Runner {
 // Run runs a study to its end, and fails the test if it returns an error.
 func (l *Lab) Run(t *testing.T, runner *study.Runner) {
 	t.Helper()
-	l.Dir = t.TempDir()
-	dir, err := rundir.Create(l.Dir)
-	require.NoError(t, err)
-	synctest.Test(t, func(t *testing.T) { require.NoError(t, runner.Simulate(t.Context(), l, dir, l)) })
+	var store study.Store = Discard{}
+	if l.Dir != "" {
+		dir, err := rundir.Create(l.Dir)
+		require.NoError(t, err)
+		defer dir.Close()
+		store = dir
+	}
+	synctest.Test(t, func(t *testing.T) { require.NoError(t, runner.Simulate(t.Context(), l, store, l)) })
 }
+
+// Discard is a study.Store that keeps nothing. Saving a run costs more than its fake trials.
+type Discard struct{}
+
+// WriteRun implements study.Store.
+func (Discard) WriteRun(*results.Run) error { return nil }
+
+// Err implements study.Store.
+func (Discard) Err() error { return nil }
 
 // Measure implements study.Lab.
 func (l *Lab) Measure(_ context.Context, b lab.Batch) ([]results.Trial, error) {
