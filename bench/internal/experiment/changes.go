@@ -45,13 +45,16 @@ type Change struct {
 // Name returns the name of the setting that the change is about.
 func (c Change) Name() string { return setting.NameOf(c.Fields[0].Key) }
 
-// Combine returns the change that makes all of the given ones.
+// Combine returns the change that makes all of the given ones. It has the role of the one that is hardest to make.
 func Combine(changes []Change) Change {
+	byEffort := []setting.Role{
+		setting.RoleTuning, setting.RoleGuarantee, setting.RoleLoad, setting.RoleHardware, setting.RoleDesign,
+	}
 	all := Change{Role: setting.RoleTuning}
 	for _, c := range changes {
 		all.Fields = append(all.Fields, c.Fields...)
 		all.HasEvidence = all.HasEvidence || c.HasEvidence
-		if c.Role != setting.RoleTuning && all.Role != setting.RoleHardware {
+		if slices.Index(byEffort, c.Role) > slices.Index(byEffort, all.Role) {
 			all.Role = c.Role
 		}
 	}

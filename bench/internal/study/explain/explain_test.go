@@ -204,6 +204,11 @@ func TestConclusions(t *testing.T) {
 			want: `^No option was shown to help\.$`,
 			rows: []string{"design peer-transport=stream inflight-messages=4"},
 		},
+		"a design is not hardware, even if it needs some": {
+			system: system{flags: fullLinkAndDisk, gains: gains{"link-bandwidth=2200KB/s raft-loop=early-apply": 2}},
+			want:   `^No option was shown to help\.$`,
+			rows:   []string{"design link-bandwidth=2200KB/s raft-loop=early-apply"},
+		},
 		"no factor for cores": {
 			system: system{gains: gains{"cores=4": 2}}, want: `^No setting .* help\. The simulated CPU is a limit\.$`,
 		},

@@ -27,6 +27,9 @@ func (s system) screened(t *testing.T) []string {
 // The fake cluster has 1,000 ops/s, which with values of 10 kB fill a link of 10 MB/s.
 const fullLink = "link-bandwidth=10MB/s link-delay=1ms value-size=10kB keys=10 "
 
+// Both the link and the clients, which wait for the disk, allow about 1,050 ops/s.
+const fullLinkAndDisk = "preset=etcd disk-delay=20ms clients=42 link-bandwidth=1100kB/s value-size=1kB keys=10"
+
 func TestFullLinkLeavesRoomOnlyForAFasterOne(t *testing.T) {
 	s := system{flags: fullLink, reached: "chunk_size_reached log_retention_reached inflight_messages_reached"}
 	assert.Equal(t, []string{"link-bandwidth=20MB/s"}, s.screened(t))
