@@ -154,3 +154,8 @@ func TestLoadAtItsCeilingNeedsNoControl(t *testing.T) {
 		assert.Len(t, r.Run.Design.Controls(), want, flags)
 	}
 }
+
+func TestBothSettingsOfAPairCountAsTried(t *testing.T) {
+	comparison := screen(t, runnerFor(t, fullLink+"nic-bandwidth=20MB/s"), &labtest.Lab{})
+	assert.ElementsMatch(t, []string{"link-bandwidth", "nic-bandwidth"}, comparison.Run.Experiment.Explanation.Tried)
+}

@@ -85,8 +85,10 @@ func Screen(ctx context.Context, load *study.Runner, execute Executor, notify fu
 		IsCPUBound: slices.ContainsFunc(attempts, func(a attempt) bool { return isCores(a) && a.gains() }),
 	}
 	for _, a := range s.tried {
-		if !slices.Contains(explanation.Tried, a.Name()) {
-			explanation.Tried = append(explanation.Tried, a.Name())
+		for _, c := range a.parts {
+			if !explanation.HasTried(c.Name()) {
+				explanation.Tried = append(explanation.Tried, c.Name())
+			}
 		}
 	}
 	promising, err := s.minimizeAll(ctx, xslices.Filter(slices.DeleteFunc(attempts, isCores), attempt.isPromising))
