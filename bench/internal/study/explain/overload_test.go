@@ -2,6 +2,7 @@ package explain_test
 
 import (
 	"context"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -12,6 +13,7 @@ import (
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/explain"
 	"raftlab/bench/internal/testsupport/labtest"
+	"raftlab/kv/setting"
 )
 
 // No change can exceed the rate, so none gains much over a baseline that has almost reached it.
@@ -43,4 +45,19 @@ func TestOverloadedCatchUpIsRankedByCatchUp(t *testing.T) {
 		flags: "rate=100 events=reconnect+at+1ms", isOverloaded: true, gains: map[string]float64{"calls=batched": 2},
 	}.explain(t)
 	assert.Equal(t, results.MetricCatchUp, r.Answer.Results[0].Metric)
+}
+
+func TestNoDesignIsTriedIfAnOptionEndsTheOverload(t *testing.T) {
+	s := system{
+		flags: "preset=etcd op=get link-delay=1ms rate=1040", reached: "inflight_read_rounds_reached tcp_buffer_reached",
+	}
+	for option, isDesignTried := range map[string]bool{"": true, "tcp-buffer=16MiB": false} {
+		screening := &labtest.Lab{Complete: func(j lab.Job, t *results.Trial) {
+			s.complete(j, t)
+			t.Overloaded = !has(j, option)
+		}}
+		screen(t, s.load(t), screening)
+		isDesign := func(j lab.Job) bool { return j.Variant.Changes(setting.RoleDesign) }
+		assert.Equal(t, isDesignTried, slices.ContainsFunc(screening.Jobs(), isDesign), option)
+	}
 }

@@ -163,7 +163,9 @@ func (s *screening) candidates(changes []experiment.Change) [][]experiment.Chang
 
 // hasRemedy reports whether a setting that the user can choose has helped.
 func hasRemedy(attempts []attempt) bool {
-	return slices.ContainsFunc(attempts, func(a attempt) bool { return a.Role == setting.RoleTuning && a.gains() })
+	return slices.ContainsFunc(attempts, func(a attempt) bool {
+		return a.Role == setting.RoleTuning && a.gain() >= minSpeedup
+	})
 }
 
 // measureBaseline measures the load as the user gave it.
