@@ -62,11 +62,14 @@ func (a attempt) keepsUpWith(other attempt) bool {
 func (s *screening) tryParts(ctx context.Context, parts []experiment.Change) (attempt, error) {
 	change := experiment.Combine(parts)
 	m, ids := s.load.Matrix.WithChanges([]experiment.Change{change})
+	if ids[0] == "" {
+		return attempt{Change: change, parts: parts}, nil
+	}
 	var a attempt
-	isSame := func(other attempt) bool { return ids[0] != "" && maps.Equal(other.params, m.Variant(ids[0]).Params) }
+	isSame := func(other attempt) bool { return maps.Equal(other.params, m.Variant(ids[0]).Params) }
 	if i := slices.IndexFunc(s.tried, isSame); i >= 0 {
 		a = s.tried[i]
-	} else if ids[0] != "" {
+	} else {
 		attempts, err := s.try(ctx, parts)
 		if err != nil {
 			return a, err

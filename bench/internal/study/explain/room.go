@@ -74,8 +74,8 @@ func (o *outlook) maxSpeedup(c experiment.Change) float64 {
 	return math.Inf(1)
 }
 
-// lift returns the factor by which a change raises the lowest ceiling. It is 1 if there is none to raise, and 0
-// for an invalid change.
+// lift returns the factor by which a change raises the lowest ceiling. It is 1 if there is none to raise, and
+// otherwise 0 for an invalid change.
 func (o *outlook) lift(c experiment.Change) float64 {
 	usual, hasCeiling := o.usual.MaxThroughput()
 	if !hasCeiling {
@@ -98,17 +98,13 @@ func (o *outlook) pointsTo(c experiment.Change) bool {
 // example, a unary RPC and inflight-messages=1 each make an append wait for the one before. Two settings form only
 // one pair, with the first values that will do.
 func (o *outlook) pairs(changes []experiment.Change) [][]experiment.Change {
-	hidden := xslices.Filter(changes, func(c experiment.Change) bool {
-		lift := o.lift(c)
-		return lift >= 1 && lift < minSpeedup
-	})
+	hidden := xslices.Filter(changes, func(c experiment.Change) bool { return o.lift(c) < minSpeedup })
 	var pairs [][]experiment.Change
 	for i, first := range hidden {
 		for _, second := range hidden[i+1:] {
 			pair := []experiment.Change{first, second}
 			isKnown := func(other []experiment.Change) bool { return slices.Equal(namesOf(other), namesOf(pair)) }
-			if first.Name() != second.Name() && !slices.ContainsFunc(pairs, isKnown) &&
-				o.lift(experiment.Combine(pair)) >= minSpeedup {
+			if !slices.ContainsFunc(pairs, isKnown) && o.lift(experiment.Combine(pair)) >= minSpeedup {
 				pairs = append(pairs, pair)
 			}
 		}

@@ -41,11 +41,11 @@ type screening struct {
 	tried    []attempt      // those that had a trial
 }
 
-// attempt is a change with the result of its trial. Its speedups are those of [analysis.Analyzer.Speedups].
+// attempt is a change with the result of its trial. Its speedups are those of [analysis.Analyzer.Speedups],
+// or 0 if it has had no trial.
 type attempt struct {
 	experiment.Change
 
-	wasTried             bool                // false if it is infeasible
 	params               map[string]string   // as its variant names them, with the value that "auto" stands for
 	parts                []experiment.Change // those that it combines, or else only itself
 	speedup, tailSpeedup float64
@@ -236,8 +236,8 @@ func (s *screening) try(ctx context.Context, candidates ...[]experiment.Change) 
 	attempts := make([]attempt, len(candidates))
 	for i, parts := range candidates {
 		id := ids[i]
-		a := attempt{Change: experiment.Combine(parts), wasTried: id != "", parts: parts}
-		if a.wasTried {
+		a := attempt{Change: experiment.Combine(parts), parts: parts}
+		if id != "" {
 			primary, secondary := analyzer.Speedups(id)
 			a.speedup, a.tailSpeedup = primary.Factor, secondary.Factor
 			a.params = run.Variant(id).Params
@@ -258,7 +258,7 @@ func combineEach(candidates [][]experiment.Change) []experiment.Change {
 }
 
 // tryTogether makes several changes at once. It returns nothing if the best one alone, with the given speedup, does
-// as well.
+// as well, or if the arithmetic leaves no room for more.
 func (s *screening) tryTogether(ctx context.Context, parts []experiment.Change, alone float64) ([]attempt, error) {
 	if len(parts) < 2 || math.IsInf(alone, 1) || s.outlook.maxSpeedup(experiment.Combine(parts)) < minSpeedup*alone {
 		return nil, nil

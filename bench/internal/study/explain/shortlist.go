@@ -19,11 +19,12 @@ const (
 	minLead = 1.02
 )
 
-// shortlist selects at most maxConfirmed of the promising changes, and returns the others from the best to the worst.
+// shortlist selects at most maxConfirmed of the promising changes, and also returns those that it passes over.
 // Of several values of one setting, it keeps only one. Among equal gains, it prefers the change that comes first.
 //
-// What the user can choose comes first. Other hardware, another design or another load only shows what limits the
-// load, so it is confirmed only if it has clearly gained more than every setting.
+// What the user can choose comes first: a timeout that avoids an election, and then the settings, from the best to the
+// worst. Other hardware, another design or another load only shows what limits the load, so it is confirmed only if a
+// place is left, and if it has clearly gained more than every setting.
 func shortlist(promising []attempt) (best, rest []attempt) {
 	promising = oneValueEach(promising)
 	withRoles := func(roles ...setting.Role) (attempts []attempt) {
