@@ -37,6 +37,8 @@ type system struct {
 	lucky        string             // a setting that doubles the throughput in the screening alone
 	erratic      string             // a setting whose gain turns into a loss in one repetition
 	cures        string             // if set, the load stalls unless it has one of these settings
+	limit        results.LimitKind  // if set, the load fails for this reason instead
+	metric       string             // if set, the user has chosen it; needs flags
 	isOverloaded bool
 }
 
@@ -83,7 +85,7 @@ func (s system) complete(j lab.Job, t *results.Trial) {
 		return
 	}
 	t.Downgrade(results.OutcomeFailed, "replication stalls")
-	t.Limit = &results.Limit{Kind: results.LimitStalls, Bytes: 4 << 20, AppendSize: 2 << 20}
+	t.Limit = &results.Limit{Kind: cmp.Or(s.limit, results.LimitStalls), Bytes: 4 << 20, AppendSize: 2 << 20}
 	t.Counters = nil
 }
 
@@ -95,7 +97,11 @@ func has(j lab.Job, setting string) bool {
 func (s system) load(t *testing.T) *study.Runner {
 	t.Helper()
 	if s.flags != "" {
-		return runnerFor(t, s.flags)
+		load := runnerFor(t, s.flags)
+		if s.metric != "" {
+			load.Experiment.SetMetric(s.metric)
+		}
+		return load
 	}
 	load := labtest.NewRunner(t, explain.Study{},
 		"measure: {repetitions: 4}\nfixed: {topology: simulated, "+s.settings+"}")

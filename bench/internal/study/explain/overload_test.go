@@ -61,3 +61,9 @@ func TestNoDesignIsTriedIfAnOptionEndsTheOverload(t *testing.T) {
 		assert.Equal(t, isDesignTried, slices.ContainsFunc(screening.Jobs(), isDesign), option)
 	}
 }
+
+func TestOverloadKeepsTheMetricThatTheUserChose(t *testing.T) {
+	s := system{flags: "op=get rate=5000", isOverloaded: true, metric: results.MetricP99}
+	comparison := screen(t, s.load(t), &labtest.Lab{Complete: s.complete})
+	assert.Equal(t, results.MetricP99, comparison.Run.Experiment.Metric)
+}

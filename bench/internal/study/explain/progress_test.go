@@ -53,17 +53,24 @@ func TestLongRunIsAnnouncedAfterItsBaseline(t *testing.T) {
 		flags  string
 		takes  time.Duration
 		warmup float64
+		fixed  time.Duration // if set, it is the duration, which the baseline cuts short
 		want   string
 	}{
 		{flags: "keys=10", takes: time.Second, want: `\(one trial\)$`},
 		{flags: "keys=10", takes: 3 * time.Minute, want: advice + "--duration from 1 s$"},
 		{flags: "keys=10", takes: 3 * time.Minute, warmup: 5, want: advice + "--warmup from 5 s$"},
+		{flags: "keys=10 rate=100", takes: 3 * time.Minute, fixed: 9 * time.Second, want: advice + "--duration from 9 s$"},
+		{flags: "op=put", takes: 3 * time.Minute, want: advice + "--duration from 1 s$"}, // the user has not chosen the keys
 		{flags: "keys=100000", takes: 3 * time.Minute, want: advice + "--keys$"},
 		{flags: "workload=" + workload, takes: 3 * time.Minute, want: advice + "--keys$"},
 	} {
 		load := runnerFor(t, tt.flags)
+		if tt.fixed > 0 {
+			load.Experiment.Measure.FixDuration(tt.fixed)
+		}
 		screening := &labtest.Lab{Complete: func(_ lab.Job, trial *results.Trial) {
 			time.Sleep(tt.takes)
+			trial.WindowS = min(trial.WindowS, 1)
 			trial.LoadS = tt.warmup + trial.WindowS
 		}}
 		var first string

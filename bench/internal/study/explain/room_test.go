@@ -1,11 +1,13 @@
 package explain_test
 
 import (
+	"cmp"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/lab"
 	"raftlab/bench/internal/results"
@@ -71,6 +73,29 @@ func TestOnlyWhatCanHelpIsTried(t *testing.T) {
 		"a p99 above the round trip": {
 			system: system{flags: "link-delay=2ms rate=1000", tailGains: gains{}}, tried: "batching=none",
 		},
+		"a rarer tail than a p99 that is all round trip": {
+			system: system{flags: "link-delay=5ms rate=1000", tailGains: gains{}, metric: results.MetricP999},
+			tried:  "batching=none",
+		},
+		"the CPU time of a load that is all round trip": {
+			system: system{flags: "link-delay=5ms rate=1000", tailGains: gains{}, metric: results.MetricLeaderCPU},
+			tried:  "batching=none",
+		},
+		"a timeout against an election on a full link": {
+			system: system{flags: fullLink, calms: "election-ticks=40"}, tried: "election-ticks=40",
+		},
+		"one pair for two settings": {
+			system: system{
+				flags:   "link-delay=2ms value-size=14kB keys=10 tcp-buffer=64KiB link-bandwidth=14MB/s",
+				reached: "tcp_buffer_reached",
+			},
+			tried: "tcp-buffer=4MiB link-bandwidth=28MB/s", left: "tcp-buffer=256KiB link-bandwidth=28MB/s",
+		},
+		"large appends that have not stalled": {system: system{flags: "chunking=none"}, tried: "batching=none"},
+		"large appends under a load that fails for another reason": {
+			system: system{flags: "chunking=none", cures: "batching=none", limit: results.LimitFollowerFallsBehind},
+			tried:  "batching=none",
+		},
 		"a free CPU":           {system: system{flags: "link-delay=1ms cores=0"}, left: "codec=zero-copy"},
 		"a CPU that may limit": {system: system{flags: "link-delay=1ms"}, tried: "codec=zero-copy"},
 		"a single client":      {system: system{flags: "storage=wal disk-delay=500us clients=1"}, tried: "clients=4"},
@@ -79,8 +104,11 @@ func TestOnlyWhatCanHelpIsTried(t *testing.T) {
 			system: system{flags: "preset=etcd disk-delay=20ms"}, tried: "batching=adaptive", left: "lanes=shared",
 		},
 		"a design that would lower the latency": {
-			system: system{flags: "preset=hashicorp-raft disk-delay=4ms rate=1000", tailGains: gains{}},
-			tried:  "raft-loop=blocking",
+			system: system{
+				flags:     "preset=hashicorp-raft disk-delay=4ms rate=1000 link-bandwidth=2MB/s value-size=1kB keys=10",
+				tailGains: gains{},
+			},
+			tried: "raft-loop=blocking",
 		},
 		"a design to which a counter points": {
 			system: system{flags: "preset=etcd op=get", reached: "inflight_read_rounds_reached"},
@@ -92,6 +120,22 @@ func TestOnlyWhatCanHelpIsTried(t *testing.T) {
 				gains: gains{"tcp-buffer=16MiB": 1.2},
 			},
 			left: "batching=adaptive",
+		},
+		"no design if two options help together": {
+			system: system{
+				flags: "preset=etcd disk-delay=10ms link-delay=1ms", reached: "tcp_buffer_reached log_retention_reached",
+				gains: gains{"tcp-buffer=16MiB log-retention=256MiB": 1.2},
+			},
+			left: "batching=adaptive",
+		},
+		"no undoing of all flags if one makes the load work": {
+			system: system{flags: "batching=none packing=entry", cures: "batching=greedy"},
+			left:   "batching=greedy packing=packed",
+		},
+		"no search among the flags if one gains as much as all": {
+			system: system{flags: "batching=none lanes=shared packing=entry", gains: gains{"batching=greedy": 2}},
+			tried:  "batching=greedy lanes=split packing=packed",
+			left:   "batching=greedy lanes=split, batching=greedy packing=packed",
 		},
 		"a design of raftkv beside its settings": {
 			system: system{flags: "storage=wal", gains: gains{"batching=adaptive": 2}}, tried: "raft-loop=early-apply",
@@ -130,14 +174,14 @@ func TestScreeningHasABriefWindow(t *testing.T) {
 		"rate=100":                          time.Minute,
 		"link-delay@3=5ms":                  time.Minute,
 		"events=slow+2+by+1ms+at+1s+for+1s": time.Minute,
+		"rate=100 metric=ops/s":             time.Minute,
 		"metric=p99":                        time.Minute,
 	} {
-		flags, byLatency := strings.CutSuffix(flags, "metric=p99")
-		load := runnerFor(t, "op=get link-delay=1ms "+flags)
+		settings, name, _ := strings.Cut(flags, "metric=")
+		metric, err := results.ParseMetric(cmp.Or(name, results.MetricAuto))
+		require.NoError(t, err)
+		load := system{flags: "op=get link-delay=1ms " + settings, metric: metric}.load(t)
 		load.Experiment.Measure.FixDuration(time.Minute)
-		if byLatency {
-			load.Experiment.SetMetric(results.MetricP99)
-		}
 		screening := &labtest.Lab{}
 		comparison := screen(t, load, screening)
 		for _, b := range screening.Batches {

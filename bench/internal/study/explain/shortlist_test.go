@@ -67,6 +67,23 @@ func TestOnlyTheBestChangesAreConfirmed(t *testing.T) {
 			system: system{settings: "chunking: none", cures: "max-message-size=16MiB chunking=fragment append-size=2MiB"},
 			want:   []string{"append-size=2MiB", "append-size=8MiB max-message-size=16MiB"},
 		},
+		"two flags that gain enough only together": {
+			system: system{
+				flags: "batching=none packing=entry", gains: gains{"batching=greedy": 1.06, "packing=packed": 1.06},
+			},
+			want: []string{"batching=greedy packing=packed"},
+		},
+		"no smaller step that gains too little": {
+			system: system{flags: "batching=linger linger=64ms", gains: gains{"linger=4ms": 1.07, "linger=1ms": 1.14}},
+			want:   []string{"linger=1ms"},
+		},
+		"an option beside a design for the same setting": {
+			system: system{
+				flags: "preset=etcd-raft disk-delay=4ms link-delay=1ms",
+				gains: gains{"raft-loop=early-apply": 2}, tailGains: gains{"raft-loop=async": 3},
+			},
+			want: []string{"raft-loop=async", "raft-loop=early-apply"},
+		},
 		"a gain in the tail alone": {
 			system: system{gains: gains{"calls=batched": 1.5}, tailGains: gains{"batching=adaptive": 3}},
 			want:   []string{"calls=batched", "batching=adaptive"},
