@@ -245,8 +245,8 @@ func TestInconclusiveGainIsNotDismissed(t *testing.T) {
 		{erratic: "link-delay=1ms", want: "^Inconclusive: link-delay=1ms" + undecided + "$"},
 		{erratic: "clients=128", want: "^Inconclusive: clients=128" + undecided + "$"},
 		{
-			erratic: "calls=batched", others: gains{"link-delay=1ms": 9},
-			want: "^Inconclusive: calls=batched" + undecided + ` Hardware with link-delay=1ms raises throughput 9.0x\.$`,
+			erratic: "calls=batched", others: gains{"calls=batched": 1.49, "link-delay=1ms": 2},
+			want: `^Inconclusive: calls=batched may help, .* Hardware with link-delay=1ms raises throughput 2.0x\.$`,
 		},
 		{erratic: "clients=128", others: gains{"link-delay=1ms": 2}, want: "^No setting was shown to help, but hardware"},
 		{erratic: "link-delay=1ms", others: gains{"calls=batched": 2}, want: `^Use calls=batched\.`},

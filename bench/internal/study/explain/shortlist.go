@@ -17,6 +17,8 @@ const (
 	// minLead is the factor by which a gain must exceed that of another setting to outrank it. Changes that remove the
 	// same bottleneck gain alike, and chance would decide which of them stays.
 	minLead = 1.02
+	// maxLuck is the largest speedup that may be luck. On a busy machine, single trials have differed by about 20%.
+	maxLuck = 1.5
 )
 
 // shortlist selects at most maxConfirmed of the promising changes, and also returns those that it passes over.
@@ -35,9 +37,9 @@ func shortlist(promising []attempt) (best, rest []attempt) {
 	}
 	settings := withRoles(setting.RoleTuning)
 	others := withRoles(setting.RoleHardware, setting.RoleDesign, setting.RoleLoad)
+	hasSureRemedy := len(settings) > 0 && settings[0].gain() > maxLuck
 	for _, a := range slices.Concat(withRoles(setting.RoleGuarantee), settings, others) {
-		isOutdone := !a.isChoice() && len(settings) > 0 && a.gain() <= minSpeedup*settings[0].gain()
-		if len(best) < maxConfirmed && !isOutdone {
+		if len(best) < maxConfirmed && (a.isChoice() || !hasSureRemedy) {
 			best = append(best, a)
 		} else {
 			rest = append(rest, a)

@@ -31,14 +31,14 @@ func TestOnlyTheBestChangesAreConfirmed(t *testing.T) {
 			}},
 			want: []string{"calls=batched", "batching=adaptive"},
 		},
-		"hardware that gains more than the only setting": {
+		"hardware, in case the only setting was lucky": {
 			system: system{settings: "link-delay: 2ms, storage: wal", gains: gains{
 				"calls=batched": 1.2, "link-delay=1ms": 1.5, "disk-delay=500µs": 2,
 			}},
 			want: []string{"calls=batched", "disk-delay=500µs"},
 		},
-		"no hardware that gains as much as a setting": {
-			system: system{settings: "link-delay: 2ms", gains: gains{"calls=batched": 2, "link-delay=1ms": 2.1}},
+		"no hardware if a setting is beyond luck": {
+			system: system{settings: "link-delay: 2ms", gains: gains{"calls=batched": 2, "link-delay=1ms": 3}},
 			want:   []string{"calls=batched"},
 		},
 		"of one setting, the default if it comes close": {
