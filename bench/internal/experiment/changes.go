@@ -110,7 +110,9 @@ func (m *Matrix) Changes(counters map[string]uint64) []Change {
 		case hasCounted(s, counters), len(counters) == 0 && len(s.Limit) > 0:
 			// A shorter linger restricts less, but a shorter timeout more, so no wait is combined with others.
 			add(s.Role, v.relaxedOption(options, s.Name, limitFactor), !s.IsDuration())
-			add(s.Role, v.relaxedOption(options, s.Name, 1.0/limitFactor), false)
+			if !s.SavesOnlyCPU { // a lower limit can shorten a queue, but it cannot save work
+				add(s.Role, v.relaxedOption(options, s.Name, 1.0/limitFactor), false)
+			}
 		}
 	}
 	if v.spec.Load.MaxClients == 0 { // otherwise the load adds clients itself

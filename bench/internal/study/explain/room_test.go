@@ -98,7 +98,11 @@ func TestOnlyWhatCanHelpIsTried(t *testing.T) {
 		},
 		"a free CPU":           {system: system{flags: "link-delay=1ms cores=0"}, left: "codec=zero-copy"},
 		"a CPU that may limit": {system: system{flags: "link-delay=1ms"}, tried: "codec=zero-copy"},
-		"a single client":      {system: system{flags: "storage=wal disk-delay=500us clients=1"}, tried: "clients=4"},
+		"a buffer that only saves CPU time": {
+			system: system{flags: "grpc-write-buffer=64KiB", reached: "full_write_buffers"},
+			tried:  "grpc-write-buffer=256KiB", left: "grpc-write-buffer=16KiB",
+		},
+		"a single client": {system: system{flags: "storage=wal disk-delay=500us clients=1"}, tried: "clients=4"},
 
 		"a design to which the arithmetic points": {
 			system: system{flags: "preset=etcd disk-delay=20ms"}, tried: "batching=adaptive", left: "lanes=shared",
