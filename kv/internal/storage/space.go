@@ -54,7 +54,7 @@ type measurement struct {
 	space Space // without Options.StateSize
 	// isLow is set if less than another Space.Margin is free above the reserve.
 	isLow bool
-	// closed holds the segments before the current one, oldest first, but only if isLow is set.
+	// closed holds the segments before the current one that await a snapshot, oldest first, but only if isLow is set.
 	closed []segment
 	// outdated is closed when the next measurement has replaced this one.
 	outdated chan struct{}
@@ -236,7 +236,11 @@ func (d *Disk) measureSpaceLocked() {
 	space := d.withStateSize(m.space)
 	m.isLow = space.Free-space.Reserve() < space.Margin
 	if m.isLow {
-		m.closed = slices.Clone(d.wal.segments[:len(d.wal.segments)-1])
+		closed := d.wal.segments[:len(d.wal.segments)-1]
+		for len(closed) > 0 && closed[0].maxIndex <= d.snapshot.index { // these are about to be removed anyway
+			closed = closed[1:]
+		}
+		m.closed = slices.Clone(closed)
 	}
 	d.wal.lowSpace = m.isLow
 	if previous := d.measured.Swap(m); previous != nil {

@@ -15,6 +15,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"raftlab/kv/internal/storage"
+	"raftlab/kv/internal/storage/storagetest"
 )
 
 // Space is low on disks of these capacities, and only the larger one has room for the ballast file.
@@ -193,6 +194,32 @@ func TestLowSpaceMakesARecycledSegmentReclaimable(t *testing.T) {
 	assert.Zero(t, bytes, "for a snapshot that lacks the segment's entry")
 	bytes, _ = d.Reclaimable(3)
 	assert.Greater(t, bytes, int64(2*segmentSize))
+}
+
+// A segment that the latest snapshot covers is removed without another, so it must not prompt one.
+func TestCoveredSegmentIsNotReclaimable(t *testing.T) {
+	f := newTestDir(t)
+	f.opts.SegmentSize = 1 << 20
+	d := open(t, f.opts)
+	for index := uint64(1); index <= 2; index++ {
+		m := appendMessage(index, 1, 1, 1, 1, index)
+		m.Entries[0].Data = make([]byte, 2<<20)
+		write(t, d, m)
+	}
+	saveSnapshot(t, d, 1, 1, "x")
+
+	var whileRemoving []int64
+	f.fs.BeforeOp = func(op storagetest.Op) error {
+		if op.Kind == "remove" {
+			bytes, _ := d.Reclaimable(1)
+			whileRemoving = append(whileRemoving, bytes)
+		}
+		return nil
+	}
+	f.fs.SetCapacity(20 << 20)
+	require.True(t, d.CheckSpace(), "space is not low")
+	require.NotEmpty(t, whileRemoving)
+	assert.Zero(t, slices.Max(whileRemoving))
 }
 
 // MakeRoom removes every segment that the snapshot covers, but no later entry, and not the hard state.
