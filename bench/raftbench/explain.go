@@ -79,7 +79,7 @@ func (p *preparedRun) screen(ctx context.Context, progress *progressPrinter) err
 		}
 		err = round.Execute(ctx, config, observer)
 		p.record.Add(round.Run)
-		return cmp.Or(checkViolations(round.Run), err)
+		return cmp.Or(checkViolations(round.Run), config.Dir.Err(), err) // the screening may go on after err
 	}
 	comparison, err := explain.Screen(ctx, p.runner, execute, func(line string) { progress.Notify("  " + line) })
 	if err != nil {

@@ -179,10 +179,10 @@ func (s *screening) measureBaseline(ctx context.Context) error {
 	}
 	t := &run.Trials[0]
 	switch {
-	case errors.Is(err, lab.ErrAllFailed), t.Limit != nil && ctx.Err() == nil: // the best reason to look for a change
+	case errors.Is(err, lab.ErrAllFailed): // the best reason to look for a change
 	case err != nil:
 		return err
-	case t.Operations == 0:
+	case t.Operations == 0 && t.Limit == nil:
 		return fmt.Errorf("nothing was measured: %s", t.Problem)
 	}
 	metric := run.Design.Groups[0].Goal.Metric

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/lab"
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/explain"
 	"raftlab/bench/internal/testsupport/labtest"
@@ -31,17 +32,21 @@ func TestErrorInAnyRoundEndsTheScreening(t *testing.T) {
 	}
 }
 
-func TestInterruptEndsTheScreeningOfAStalledLoad(t *testing.T) {
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
+func TestOnlyItsOwnFailureKeepsAStalledLoadGoing(t *testing.T) {
 	s := system{flags: "chunking=none", cures: "chunking=fragment"}
-	rounds := 0
-	_, err := explain.Screen(ctx, s.load(t), func(ctx context.Context, round *study.Runner) error {
-		rounds++
-		(&labtest.Lab{Complete: s.complete}).Run(t, round)
-		cancel()
-		return ctx.Err()
-	}, func(string) {})
-	require.ErrorIs(t, err, context.Canceled)
-	assert.Equal(t, 1, rounds)
+	// The last one stands for a consistency violation, or for a record that is lost.
+	for first, want := range map[error]error{
+		lab.ErrAllFailed: nil, context.Canceled: context.Canceled, assert.AnError: assert.AnError,
+	} {
+		rounds := 0
+		_, err := explain.Screen(t.Context(), s.load(t), func(_ context.Context, round *study.Runner) error {
+			(&labtest.Lab{Complete: s.complete}).Run(t, round)
+			if rounds++; rounds == 1 {
+				return first
+			}
+			return nil
+		}, func(string) {})
+		require.ErrorIs(t, err, want)
+		assert.Equal(t, want == nil, rounds > 1)
+	}
 }
