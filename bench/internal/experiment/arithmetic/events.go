@@ -73,7 +73,7 @@ func (m *model) unaryRPC(f *member, bytes float64) results.Estimate {
 // snapshotTransfer returns the time in which a follower receives the store.
 func (m *model) snapshotTransfer(f *member) results.Estimate {
 	size := m.storeSize()
-	bounds := []results.Estimate{m.sending(f, size)}
+	bounds := []results.Estimate{m.sending(f, size), steps{once("round trip", f.roundTrip())}.estimate()}
 	for _, rate := range []setting.Rate{m.leader.SnapshotRate, f.DiskBandwidth} {
 		basis := humanize.Bytes(size) + " at " + humanize.Bandwidth(float64(rate))
 		bounds = append(bounds, results.Estimate{Seconds: transfer(size, rate), Basis: basis})

@@ -270,6 +270,7 @@ func TestEstimatesForEvents(t *testing.T) {
 		{settings: store + "op=get nic-bandwidth=1MB/s", snapshot: 1, longest: 1},
 		{settings: store + "op=get nic-bandwidth=1MB/s nodes=1", snapshot: 1, longest: 1},
 		{settings: store + "rate=1 nic-bandwidth=1MB/s nodes=1", events: "kill leader at 1s"},
+		{settings: store + longLink + "op=get", snapshot: 0.01, longest: 0.01}, // it fits into one window
 		{settings: store + "op=get snapshot-rate=100kB/s", snapshot: 10, longest: 10},
 		{settings: store + "op=get storage=wal disk-bandwidth=2MB/s", snapshot: 0.5, longest: 0.5},
 		{settings: store + "op=get link-bandwidth@3=1MB/s"},
