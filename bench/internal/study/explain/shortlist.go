@@ -26,7 +26,7 @@ const (
 //
 // What the user can choose comes first: a timeout that avoids an election, and then the settings, from the best to the
 // worst. Other hardware, another design or another load only shows what limits the load, so it is confirmed only if a
-// place is left, and if it has clearly gained more than every setting.
+// place is left, and if the gain of every setting may have been luck. One of each of these kinds is enough.
 func shortlist(promising []attempt) (best, rest []attempt) {
 	promising = oneValueEach(promising)
 	withRoles := func(roles ...setting.Role) (attempts []attempt) {
@@ -39,7 +39,8 @@ func shortlist(promising []attempt) (best, rest []attempt) {
 	others := withRoles(setting.RoleHardware, setting.RoleDesign, setting.RoleLoad)
 	hasSureRemedy := len(settings) > 0 && settings[0].gain() > maxLuck
 	for _, a := range slices.Concat(withRoles(setting.RoleGuarantee), settings, others) {
-		if len(best) < maxConfirmed && (a.isChoice() || !hasSureRemedy) {
+		isNewKind := !slices.ContainsFunc(best, func(other attempt) bool { return other.Role == a.Role })
+		if len(best) < maxConfirmed && (a.isChoice() || isNewKind && !hasSureRemedy) {
 			best = append(best, a)
 		} else {
 			rest = append(rest, a)

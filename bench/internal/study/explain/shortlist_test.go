@@ -63,6 +63,12 @@ func TestOnlyTheBestChangesAreConfirmed(t *testing.T) {
 			}},
 			want: []string{"disk-delay=500µs", "raft-loop=early-apply"},
 		},
+		"hardware beside designs that gain more": {
+			system: system{flags: "preset=openraft-0.9 disk-delay=1ms", gains: gains{
+				"batching=greedy": 6, "raft-loop=async": 5, "disk-delay=500µs": 2,
+			}},
+			want: []string{"batching=greedy", "disk-delay=500µs"},
+		},
 		"smaller appends before other cures of a stall": {
 			system: system{settings: "chunking: none", cures: "max-message-size=16MiB chunking=fragment append-size=2MiB"},
 			want:   []string{"append-size=2MiB", "append-size=8MiB max-message-size=16MiB"},
