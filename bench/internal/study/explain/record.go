@@ -107,6 +107,8 @@ func (r *Record) Unfinished(reason error) *results.Run {
 		e.Unfinished = "it is still running, or it was killed"
 	case errors.Is(reason, context.Canceled):
 		e.Unfinished = "it was interrupted"
+	case errors.Is(reason, errNothingMeasured): // the trial has the cause
+		e.Unfinished = errNothingMeasured.Error()
 	default:
 		e.Unfinished = reason.Error()
 	}

@@ -258,3 +258,19 @@ func TestSingleTrialsKeepTheirBounds(t *testing.T) {
 	}))
 	assert.Contains(t, briefOf(t, reopen(t, record.Unfinished(nil))), "Unconfirmed change ops/s baseline at most 1k")
 }
+
+func TestCauseOfFailedBaselineIsReportedOnce(t *testing.T) {
+	const cause = "there is no leader"
+	load := runnerFor(t, "link-delay=5ms")
+	record := explain.NewRecord(load)
+	_, err := explain.Screen(t.Context(), load, func(_ context.Context, round *study.Runner) error {
+		(&labtest.Lab{Complete: func(_ lab.Job, t *results.Trial) {
+			t.Operations = 0
+			t.Downgrade(results.OutcomeFailed, cause)
+		}}).Run(t, round)
+		record.Add(round.Run)
+		return nil
+	}, func(string) {})
+	require.ErrorContains(t, err, cause)
+	assert.Equal(t, 1, strings.Count(briefOf(t, reopen(t, record.Unfinished(err))), cause))
+}

@@ -27,6 +27,8 @@ const (
 	minTailSpeedup = 1.5
 )
 
+var errNothingMeasured = errors.New("nothing was measured")
+
 // Executor carries out one round of a screening, as [study.Runner.Execute] does.
 type Executor func(ctx context.Context, round *study.Runner) error
 
@@ -183,7 +185,7 @@ func (s *screening) measureBaseline(ctx context.Context) error {
 	case err != nil:
 		return err
 	case t.Operations == 0 && t.Limit == nil:
-		return fmt.Errorf("nothing was measured: %s", t.Problem)
+		return fmt.Errorf("%w: %s", errNothingMeasured, t.Problem)
 	}
 	metric := run.Design.Groups[0].Goal.Metric
 	if t.Overloaded && e.Metric == results.MetricAuto && results.IsLatency(metric) { // it only grows with the window
