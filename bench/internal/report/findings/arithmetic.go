@@ -19,6 +19,9 @@ const (
 	arithmeticHeading = "By arithmetic"
 	// maxShownCeilings leaves room for the limit, and for the two that would follow if it were raised.
 	maxShownCeilings = 3
+	// maxShownFactor hides a limit that is far above the lowest. Its basis would describe another load, such as
+	// millions of writes in flight for one of eight clients.
+	maxShownFactor = 100
 	// minAgreement is the share of its estimated speed that a baseline reaches if the formulas cover what limits it.
 	// They are meant to be right within a quarter.
 	minAgreement = 0.75
@@ -41,9 +44,10 @@ func ceilingsTable(run *results.Run) doc.Table {
 		doc.TextColumns(arithmeticHeading), doc.NumberColumns("ops/s", "used"), doc.TextColumns(""),
 	)}
 	var names []string
-	for _, c := range run.Experiment.Explanation.Arithmetic.Ceilings {
-		name := nameOfCeiling(run, c)
-		if slices.Contains(names, name) { // one option may stand for several settings
+	ceilings := run.Experiment.Explanation.Arithmetic.Ceilings
+	for _, c := range ceilings {
+		name := nameOfCeiling(run, c) // one option may stand for several settings
+		if slices.Contains(names, name) || c.OpsPerS > maxShownFactor*ceilings[0].OpsPerS {
 			continue
 		}
 		used := ""
@@ -112,7 +116,8 @@ func arithmeticNotes(run *results.Run) []string {
 	}
 	if a.LongestRPC.Seconds > 0 {
 		notes = append(notes, fmt.Sprintf(
-			"The deadline of your RPCs must exceed %s. raftkv has none, so no trial shows a timeout.",
+			"If a follower has to catch up, a deadline on the RPCs between your nodes must exceed %s. "+
+				"raftkv has none, so no trial shows a timeout.",
 			formatEstimate(a.LongestRPC)))
 	}
 	return append(notes, "These are estimates, and leave out the CPU.")

@@ -79,7 +79,7 @@ func TestArithmeticIsReported(t *testing.T) {
 		{Setting: "append-count", OpsPerS: 1200, Basis: "a"},
 		{Setting: "batch-count", OpsPerS: 1500, Basis: "b"},
 		{Setting: "clients", OpsPerS: 2000, Basis: "c"},
-		{Setting: "tcp-buffer@2", OpsPerS: 3e6, Basis: "d"},
+		{Setting: "tcp-buffer@2", OpsPerS: 1e5, Basis: "d"},
 	}
 	latency := results.Estimate{Seconds: 0.003, Basis: "e"}
 	seconds := func(s float64) results.Estimate { return results.Estimate{Seconds: s, Basis: "f"} }
@@ -99,20 +99,30 @@ func TestArithmeticIsReported(t *testing.T) {
 			flags: "clients=8", arithmetic: results.Arithmetic{Ceilings: ceilings, MinLatency: latency},
 			want: "By arithmetic ops/s append-count 1.2k a batch-count 1.5k b clients=8 2k c" + estimates,
 		},
+		"a limit that is out of reach": {
+			flags:      "clients=8",
+			arithmetic: results.Arithmetic{Ceilings: []results.Ceiling{ceilings[2], {Setting: "x", OpsPerS: 3e6}}},
+			trial:      func(t *results.Trial) { t.OpsPerS = 2000 },
+			want:       "clients=8 2k c" + estimates,
+		},
 		"an option is named once": {
 			flags: "preset=hashicorp-raft clients=8", arithmetic: results.Arithmetic{Ceilings: ceilings},
-			want: "By arithmetic ops/s MaxAppendEntries 1.2k a clients=8 2k c tcp_wmem/tcp_rmem@2 3M d" + estimates,
+			want: "By arithmetic ops/s MaxAppendEntries 1.2k a clients=8 2k c tcp_wmem/tcp_rmem@2 100k d" + estimates,
 		},
 		"open loop": {
 			flags: "rate=1000 clients=8", arithmetic: results.Arithmetic{Ceilings: ceilings[2:], MinLatency: latency},
-			want: "By arithmetic ops/s used clients=8 2k 50% c tcp-buffer@2 3M <0.1% d " +
+			want: "By arithmetic ops/s used clients=8 2k 50% c tcp-buffer@2 100k 1% d " +
 				"By arithmetic time lowest latency 3 ms e" + estimates,
+		},
+		"a share that rounds to nothing": {
+			flags: "rate=10", arithmetic: results.Arithmetic{Ceilings: ceilings[3:]}, want: "tcp-buffer@2 100k <0.1% d",
 		},
 		"the log outlasts a snapshot": {
 			flags:      join,
 			arithmetic: results.Arithmetic{Snapshot: seconds(9), RetainedLog: seconds(10), LongestRPC: seconds(3.4)},
 			trial:      func(t *results.Trial) { t.CatchUpS = 11 },
-			want: "snapshot 9 s f retained log 10 s f longest RPC 3.4 s f The deadline of your RPCs must exceed 3.4 s. " +
+			want: "snapshot 9 s f retained log 10 s f longest RPC 3.4 s f If a follower has to catch up, " +
+				"a deadline on the RPCs between your nodes must exceed 3.4 s. " +
 				"raftkv has none, so no trial shows a timeout." + estimates,
 		},
 		"a snapshot outlasts the log": {
