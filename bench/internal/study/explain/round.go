@@ -2,9 +2,11 @@ package explain
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"raftlab/bench/internal/lab"
+	"raftlab/bench/internal/lab/bubble"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study"
 	"raftlab/internal/xslices"
@@ -19,6 +21,7 @@ type round struct {
 	Study
 
 	afterTrial func(*results.Variant)
+	skip       func(*results.Variant, error)
 }
 
 // Schedule implements [study.Study].
@@ -36,7 +39,7 @@ func (rd round) Schedule(runner *study.Runner) study.Schedule {
 		return len(runner.Run.TrialsOf(b.Jobs[0].Variant.ID, results.TrialMeasured)) == 0
 	})
 	plan := study.Plan{Options: r.Options, Batches: batches}
-	return roundSchedule{runner: runner, plan: plan, afterTrial: rd.afterTrial}
+	return roundSchedule{runner: runner, plan: plan, afterTrial: rd.afterTrial, skip: rd.skip}
 }
 
 // isDecidedSoon reports whether a brief window can rank the changes of a load. It cannot if they are judged by a
@@ -51,18 +54,24 @@ type roundSchedule struct {
 	runner     *study.Runner
 	plan       study.Plan
 	afterTrial func(*results.Variant)
+	skip       func(*results.Variant, error)
 }
 
 // Plan implements [study.Schedule].
 func (s roundSchedule) Plan() study.Plan { return s.plan }
 
-// Run implements [study.Schedule].
+// Run implements [study.Schedule]. It skips a change that runs out of memory, because the others may still fit.
 func (s roundSchedule) Run(ctx context.Context) error {
 	for _, b := range s.plan.Batches {
-		if err := s.runner.Measure(ctx, b, nil); err != nil {
+		v := &b.Jobs[0].Variant.Variant
+		switch err := s.runner.Measure(ctx, b, nil); {
+		case errors.Is(err, bubble.ErrOutOfMemory) && !v.Baseline:
+			s.skip(v, err)
+		case err != nil:
 			return err
+		default:
+			s.afterTrial(v)
 		}
-		s.afterTrial(&b.Jobs[0].Variant.Variant)
 	}
 	return nil
 }

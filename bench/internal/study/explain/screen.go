@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"raftlab/bench/internal/analysis"
@@ -38,9 +39,11 @@ type screening struct {
 	execute  Executor
 	notify   func(line string)
 	started  time.Time
-	baseline *results.Trial // nil before the first round
-	outlook  outlook        // set together with baseline
-	tried    []attempt      // those that had a trial
+	baseline *results.Trial    // nil before the first round
+	outlook  outlook           // set together with baseline
+	tried    []attempt         // those that had a trial
+	skipped  []results.Skipped // those that ran out of memory
+	skipErr  error             // that of the last one
 }
 
 // attempt is a change with the result of its trial. Its speedups are those of [analysis.Analyzer.Speedups],
@@ -68,8 +71,9 @@ func (a attempt) isPromising() bool {
 }
 
 // Screen tries the changes that might help the only variant of load, and returns the runner that compares
-// the best ones. It adapts the experiment of load to that comparison. It fails if execute does, or if
-// the load cannot be measured, although the cluster does not reject it.
+// the best ones. It adapts the experiment of load to that comparison. It fails if execute does, if
+// the load cannot be measured, although the cluster does not reject it, or if a change runs out of memory and no
+// setting helps.
 // notify receives a line about each change once it has been tried, and one before them if they will take long.
 func Screen(ctx context.Context, load *study.Runner, execute Executor, notify func(string)) (*study.Runner, error) {
 	s := &screening{load: load, execute: execute, notify: notify, started: time.Now()}
@@ -96,6 +100,9 @@ func Screen(ctx context.Context, load *study.Runner, execute Executor, notify fu
 	promising, err := s.minimizeAll(ctx, xslices.Filter(slices.DeleteFunc(attempts, isCores), attempt.isPromising))
 	if err != nil {
 		return nil, err
+	}
+	if s.skipErr != nil && !hasRemedy(promising) { // the change that was skipped may be the only remedy
+		return nil, s.skipErr
 	}
 	if s.stalls() { // every cure gains alike, and smaller appends need a change only on the leader
 		shortens := func(a attempt) bool { return slices.Contains(param.AppendLimits, a.Name()) }
@@ -239,7 +246,7 @@ func (s *screening) try(ctx context.Context, candidates ...[]experiment.Change) 
 	for i, parts := range candidates {
 		id := ids[i]
 		a := attempt{Change: experiment.Combine(parts), parts: parts}
-		if id != "" {
+		if id != "" && len(run.TrialsOf(id, results.TrialMeasured)) > 0 {
 			primary, secondary := analyzer.Speedups(id)
 			a.speedup, a.tailSpeedup = primary.Factor, secondary.Factor
 			a.params = run.Variant(id).Params
@@ -284,7 +291,12 @@ func (s *screening) measure(ctx context.Context, m *experiment.Matrix) (*results
 			s.notify(describeTrial(run, v))
 		}
 	}
-	return run, s.execute(ctx, study.NewRunner(round{afterTrial: announce}, run, s.load.Experiment, m))
+	skip := func(v *results.Variant, err error) {
+		reason := strings.TrimPrefix(err.Error(), v.Name+": ")
+		s.skipped = append(s.skipped, results.Skipped{Params: v.Params, Reason: reason})
+		s.skipErr = err
+	}
+	return run, s.execute(ctx, study.NewRunner(round{afterTrial: announce, skip: skip}, run, s.load.Experiment, m))
 }
 
 // comparison returns the runner that compares some changes with the baseline.
@@ -296,6 +308,7 @@ func (s *screening) comparison(attempts []attempt, explanation *results.Explanat
 	e := s.load.Experiment
 	e.SkipAA = !s.dependsOnMachine() // a control shows the noise of the machine
 	m, _ := s.load.Matrix.WithChanges(changes)
+	m.Skipped = slices.Concat(m.Skipped, s.skipped)
 	return study.NewRunner(Study{}, s.newRun(m, explanation), e, m)
 }
 

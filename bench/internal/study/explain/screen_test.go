@@ -2,12 +2,15 @@ package explain_test
 
 import (
 	"context"
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/lab"
+	"raftlab/bench/internal/lab/bubble"
+	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/explain"
 	"raftlab/bench/internal/testsupport/labtest"
@@ -49,4 +52,40 @@ func TestOnlyItsOwnFailureKeepsAStalledLoadGoing(t *testing.T) {
 		require.ErrorIs(t, err, want)
 		assert.Equal(t, want == nil, rounds > 1)
 	}
+}
+
+// smallLab lacks the memory for the variant with one name.
+type smallLab struct {
+	labtest.Lab
+
+	tooLarge string
+}
+
+func (l *smallLab) Measure(ctx context.Context, b lab.Batch) ([]results.Trial, error) {
+	if b.Jobs[0].Variant.Name == l.tooLarge {
+		return nil, fmt.Errorf("%s: %w", l.tooLarge, bubble.ErrOutOfMemory)
+	}
+	b.Window = 0 // this lab runs in real time
+	return l.Lab.Measure(ctx, b)
+}
+
+func TestOnlyTheBaselineAndARemedyMustFitIntoMemory(t *testing.T) {
+	s := system{gains: map[string]float64{"calls=batched": 2}}
+	screenWithout := func(name string) (*study.Runner, error) {
+		l := &smallLab{Lab: labtest.Lab{Complete: s.complete}, tooLarge: name}
+		return explain.Screen(t.Context(), s.load(t), func(ctx context.Context, round *study.Runner) error {
+			return round.Simulate(ctx, l, labtest.Discard{}, l)
+		}, func(string) {})
+	}
+	for _, name := range []string{"baseline", "calls=batched"} {
+		_, err := screenWithout(name)
+		require.ErrorIs(t, err, bubble.ErrOutOfMemory, name)
+	}
+
+	comparison, err := screenWithout("clients=128")
+	require.NoError(t, err)
+	assert.Equal(t, "calls=batched", comparison.Matrix.Variants[1].Name)
+	assert.False(t, comparison.Run.Experiment.Explanation.HasTried("clients"))
+	require.Len(t, comparison.Run.Skipped, 1)
+	assert.Equal(t, "clients=128: the simulation ran out of memory", comparison.Run.Skipped[0].String())
 }
