@@ -104,7 +104,7 @@ func TestTrialsThatFailAreVerified(t *testing.T) {
 				o.Verify = true
 				x := o.matrix.Excerpt(&o.matrix.Variants[0])
 				x.Spec.Events = plan
-				o.matrix = x.Matrix()
+				o.matrix.Variants[0] = x.Matrix().Variants[0]
 			})
 			trial := &run.Trials[0]
 			require.NotEqual(t, results.OutcomeOK, trial.Outcome)
