@@ -160,7 +160,7 @@ func TestBadSettings(t *testing.T) {
 		{"snapshot-rate=1000", "snapshot-rate=1KB/s must be at least 1KiB/s"},
 		{"chunking=zip", `chunking="zip" is not one of none, raft, reactive, fragment, paced`},
 		{"codec=json", `codec="json" is not one of proto, zero-copy`},
-		{"compression=lzma", `compression="lzma" is not one of none, gzip, zstd`},
+		{"compression=lzma", `compression="lzma" is not one of none, zstd, gzip`},
 		{"chunk-size=8MiB", "chunk-size=8MiB exceeds max-message-size=4MiB"},
 		{
 			"inflight-bytes=1MiB append-size=2MiB",

@@ -90,6 +90,10 @@ func TestOnlyTheBestChangesAreConfirmed(t *testing.T) {
 			},
 			want: []string{"raft-loop=async", "raft-loop=early-apply"},
 		},
+		"the cheaper of two compressors": {
+			system: system{settings: "value-compressibility: 0.5", gains: gains{"compression=gzip": 2, "compression=zstd": 2}},
+			want:   []string{"compression=zstd"},
+		},
 		"a gain in the tail alone": {
 			system: system{gains: gains{"calls=batched": 1.5}, tailGains: gains{"batching=adaptive": 3}},
 			want:   []string{"calls=batched", "batching=adaptive"},
