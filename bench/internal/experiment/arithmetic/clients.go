@@ -77,7 +77,8 @@ func (m *model) writeTurns() (bounds []steps) {
 
 	switch {
 	case !m.leader.loopWaits():
-		if f.isSerial() { // the appends in flight queue up for its disk
+		// The appends in flight queue up for its disk. No formula tells how many there are if some clients read.
+		if f.isSerial() && m.reads == 0 {
 			add("follower's fsync", m.luckyFsync(&f), appends*m.turns(appends))
 		}
 	case m.leader.DiskDelayP99 <= m.leader.DiskDelay && untilAck(f) > fsync:

@@ -186,6 +186,7 @@ func TestCeilingOfClients(t *testing.T) {
 		blocking + "raft-loop=serial":                                  40,
 		serial + "raft-loop@1=async":                                   1000, // each client's append has its own fsync
 		serial + "raft-loop@1=async batching=none inflight-messages=8": 90,
+		serial + "raft-loop@1=async op=mixed":                          10, // only the leader's fsyncs count
 		longLink + "inflight-messages=1":                               15,
 		longLink + "inflight-messages=1 nodes=2":                       20,
 		unary:                                                          15,
