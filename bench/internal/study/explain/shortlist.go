@@ -37,10 +37,10 @@ func shortlist(promising []attempt) (best, rest []attempt) {
 	}
 	settings := withRoles(setting.RoleTuning)
 	others := withRoles(setting.RoleHardware, setting.RoleDesign, setting.RoleLoad)
-	hasSureRemedy := len(settings) > 0 && settings[0].gain() > maxLuck
+	isBeyondLuck := len(settings) > 0 && settings[0].gain() > maxLuck
 	for _, a := range slices.Concat(withRoles(setting.RoleGuarantee), settings, others) {
 		isNewKind := !slices.ContainsFunc(best, func(other attempt) bool { return other.Role == a.Role })
-		if len(best) < maxConfirmed && (a.isChoice() || isNewKind && !hasSureRemedy) {
+		if len(best) < maxConfirmed && (a.isChoice() || isNewKind && !isBeyondLuck) {
 			best = append(best, a)
 		} else {
 			rest = append(rest, a)
