@@ -90,6 +90,13 @@ func (t *Timer) Close() {
 	}
 }
 
+// SleepPrecisely is like [Sleep] for a wait that Go's timers would prolong: they can double a delay of 1 ms.
+func SleepPrecisely(ctx context.Context, d time.Duration) error {
+	t := New(ctx, true)
+	defer t.Close()
+	return t.Wait(d)
+}
+
 // Sleep blocks for d, using Go's runtime timers. If ctx is canceled first, it returns ctx's error.
 func Sleep(ctx context.Context, d time.Duration) error {
 	t := New(ctx, false)

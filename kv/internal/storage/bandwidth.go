@@ -50,8 +50,8 @@ func (f *limitedFile) sync(fsync func() error) error {
 	transferredAt := f.enqueueDirtyPages()
 	// This runs during the emulated transfer, so that the real device does not add to it.
 	err := fsync()
-	_ = sleep(f.fs.ctx, time.Until(transferredAt)) // fails only if the Disk must stop waiting
-	f.fs.wait()
+	f.fs.disk.AwaitTransfer(transferredAt)
+	f.fs.disk.AwaitFsync()
 	return err
 }
 
