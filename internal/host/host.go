@@ -1,0 +1,163 @@
+package host
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/netip"
+	"runtime/pprof"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"raftlab/internal/metric"
+	"raftlab/internal/shaper"
+	"raftlab/internal/simcpu"
+)
+
+// Hardware describes a host, except for its links.
+type Hardware struct {
+	// CPU is nil if computing takes no virtual time.
+	CPU *simcpu.CPU
+	// NICBandwidth and DiskBandwidth are in bytes per second. 0 means unlimited.
+	NICBandwidth, DiskBandwidth int64
+	// HasDisk is false if [Host.Sync] does nothing.
+	HasDisk bool
+	// FsyncLatency is nil if an fsync takes no time.
+	FsyncLatency *shaper.LogNormal
+	// ClientDelay is the one-way latency of [Call].
+	ClientDelay time.Duration
+}
+
+// Host is a machine from the start of its node until [Host.Kill]. It is safe for concurrent use.
+type Host struct {
+	network  *Network
+	id       int
+	hardware Hardware
+	alive    context.Context // has the labels of the host's goroutines in a profile
+	end      context.CancelFunc
+
+	listener  *listener
+	nic       *shaper.Shaper
+	nicBusy   metric.BusyTime
+	links     []*link        // to each host, by its ID minus 1
+	responses *responseQueue // nil if the interface is unlimited
+
+	disk     *shaper.Disk
+	queue    *shaper.FIFO // nil if the disk's bandwidth is unlimited
+	diskBusy metric.BusyTime
+	fsyncs   atomic.Uint64
+
+	mu      sync.Mutex
+	sockets map[net.Conn]bool // the open ones; nil once the host has been killed
+}
+
+// Boot starts the host with the given ID, or restarts one that has been killed. Its links have no faults. The
+// caller must kill it.
+func (n *Network) Boot(id int, hardware Hardware) *Host {
+	h := &Host{network: n, id: id, hardware: hardware, sockets: map[net.Conn]bool{}}
+	labels := pprof.Labels("node", fmt.Sprintf("node%d", id)) // as raftkv has them
+	h.alive, h.end = context.WithCancel(pprof.WithLabels(context.Background(), labels))
+
+	h.listener = newListener(address(id))
+	h.nic = shaper.New(0, 0, hardware.NICBandwidth, &h.nicBusy)
+	for range n.hosts {
+		h.links = append(h.links, newLink())
+	}
+	if hardware.NICBandwidth > 0 {
+		h.responses = newResponseQueue(h.alive, h.nic)
+	}
+	h.disk = shaper.NewDisk(h.alive, hardware.FsyncLatency)
+	if hardware.DiskBandwidth > 0 {
+		h.queue = shaper.NewFIFO(hardware.DiskBandwidth, &h.diskBusy)
+	}
+
+	n.wire.attach(h)
+	n.hosts[id-1].Store(h)
+	return h
+}
+
+// ID returns the ID of the host, which counts from 1.
+func (h *Host) ID() int { return h.id }
+
+// Addr returns the address of [Host.Listener].
+func (h *Host) Addr() string { return address(h.id).String() }
+
+// Peers returns the addresses of all hosts, including this one, in the order of their IDs.
+func (h *Host) Peers() []string {
+	var peers []string
+	for i := range h.network.hosts {
+		peers = append(peers, address(i+1).String())
+	}
+	return peers
+}
+
+// address returns an IP address, because other code would ask the real DNS about a name.
+func address(id int) netip.AddrPort {
+	const port = 7000
+	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 1, 0, byte(id)}), port) //nolint:gosec // there are few hosts
+}
+
+// CPU returns [Hardware.CPU].
+func (h *Host) CPU() *simcpu.CPU { return h.hardware.CPU }
+
+// Listener returns the listener for the connections that other hosts dial.
+func (h *Host) Listener() net.Listener { return h.listener }
+
+// Go calls fn in a new goroutine that profiles attribute to the host, as they do all that it starts.
+func (h *Host) Go(fn func()) {
+	go func() {
+		pprof.SetGoroutineLabels(h.alive)
+		fn()
+	}()
+}
+
+// Sync takes as long as an fsync after a write of size bytes.
+func (h *Host) Sync(size int) {
+	if !h.hardware.HasDisk || h.alive.Err() != nil {
+		return
+	}
+	h.hardware.CPU.Block(func() {
+		if h.queue != nil {
+			h.disk.AwaitTransfer(h.queue.Enqueue(roundUpToPage(size)))
+		}
+		h.disk.AwaitFsync()
+	})
+	h.fsyncs.Add(1)
+}
+
+// roundUpToPage returns what a disk transfers for a write of size bytes.
+func roundUpToPage(size int) int64 {
+	const pageSize = 4 << 10
+	return (int64(max(size, 0)) + pageSize - 1) / pageSize * pageSize
+}
+
+// SetDiskFaults replaces the faults of the disk, also for the calls of Sync that are already waiting.
+func (h *Host) SetDiskFaults(faults shaper.DiskFaults) { h.disk.SetFaults(faults) }
+
+// Counters returns the cumulative metrics of the interface and the disk, under the names that raftkv gives them.
+func (h *Host) Counters() map[string]uint64 {
+	return map[string]uint64{
+		"wal_fsyncs":                h.fsyncs.Load(),
+		"nic_busy_nanos":            uint64(h.nicBusy.Total()),
+		"disk_bandwidth_busy_nanos": uint64(h.diskBusy.Total()),
+	}
+}
+
+// Kill resets the host's connections, refuses new ones, and ends the waits of Sync and [Call]. It does not wait,
+// and further calls do nothing.
+func (h *Host) Kill() {
+	h.mu.Lock()
+	sockets := h.sockets
+	h.sockets = nil
+	h.mu.Unlock()
+	if sockets == nil {
+		return
+	}
+	h.network.wire.reset(h, sockets) // comes first, so that no peer hears of an fsync that was cut short
+	_ = h.listener.Close()           // the host's code may have closed it
+	h.end()
+}
+
+// Done returns a channel that is closed when the host has been killed.
+func (h *Host) Done() <-chan struct{} { return h.alive.Done() }

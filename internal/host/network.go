@@ -1,0 +1,140 @@
+package host
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"raftlab/internal/shaper"
+	"raftlab/internal/simnet"
+	"raftlab/internal/timer"
+)
+
+const (
+	// synInterval is how often a dial tries again during a partition, as TCP retransmits its SYN.
+	synInterval = time.Second
+	// maxBytesInFlight bounds a connection that tcp-buffer does not, because other code may have no flow control.
+	maxBytesInFlight = 64 << 20
+)
+
+// Network connects a fixed number of hosts. It is safe for concurrent use.
+type Network struct {
+	wire  wire
+	hosts []atomic.Pointer[Host] // the latest of each ID, or nil before its first boot
+	dials atomic.Uint32
+}
+
+// NewNetwork returns a network for the hosts with the IDs 1 to size, which is at most 255. In virtual time, their
+// bytes cross virtual. In real time, that must be nil.
+func NewNetwork(size int, virtual *simnet.Network) *Network {
+	n := &Network{wire: loopback{}, hosts: make([]atomic.Pointer[Host], size)}
+	if virtual != nil {
+		n.wire = &virtualWire{network: virtual}
+	}
+	return n
+}
+
+// Dial connects to one of [Host.Peers], which takes a round trip. It waits while the two hosts are partitioned, and
+// fails with ECONNREFUSED if the peer has been killed or has closed its listener.
+func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	id := slices.Index(h.Peers(), addr) + 1
+	if id == 0 {
+		return nil, fmt.Errorf("dial %s: this host can reach only its peers, %v", addr, h.Peers())
+	}
+	conn, err := h.dial(ctx, id)
+	if err != nil {
+		return nil, &net.OpError{Op: "dial", Net: "tcp", Addr: net.TCPAddrFromAddrPort(address(id)), Err: err}
+	}
+	return conn, nil
+}
+
+func (h *Host) dial(ctx context.Context, id int) (net.Conn, error) {
+	if err := h.shakeHands(ctx, id); err != nil {
+		return nil, err
+	}
+	peer := h.network.hosts[id-1].Load()
+	if peer == nil || peer.listener.isClosed() {
+		return nil, syscall.ECONNREFUSED
+	}
+	nearSocket, farSocket, err := h.network.wire.connect(ctx, h, peer)
+	if err != nil {
+		return nil, err
+	}
+
+	const ephemeralPorts = 1 << 15 // the upper half of all ports
+	source := netip.AddrPortFrom(address(h.id).Addr(), uint16(ephemeralPorts+h.network.dials.Add(1)%ephemeralPorts))
+	near, isNearAlive := h.adopt(nearSocket, id, source, address(id))
+	far, isFarAlive := peer.adopt(farSocket, h.id, address(id), source)
+	if !isNearAlive || !isFarAlive || !peer.listener.offer(far) {
+		_, _ = near.Close(), far.Close() // nobody has used them
+		return nil, syscall.ECONNREFUSED
+	}
+	return near, nil
+}
+
+// shakeHands waits for as long as it takes to hear from the host with the given ID.
+func (h *Host) shakeHands(ctx context.Context, id int) error {
+	for h.alive.Err() == nil {
+		there := h.links[id-1].faults()
+		back := there
+		if peer := h.network.hosts[id-1].Load(); peer != nil {
+			back = peer.links[h.id-1].faults()
+		}
+		if !there.Partition && !back.Partition {
+			return timer.Sleep(ctx, there.Delay+back.Delay)
+		}
+		if err := timer.Sleep(ctx, synInterval); err != nil {
+			return err
+		}
+	}
+	return syscall.ENETDOWN
+}
+
+// adopt makes a socket the host's end of a connection to the given peer. The caller must close the result even if
+// the host is not alive.
+func (h *Host) adopt(socket net.Conn, peer int, local, remote netip.AddrPort) (c *conn, isAlive bool) {
+	l := h.links[peer-1]
+	route := shaper.Route{
+		NIC: h.nic, Link: l.shaper, IsPartitioned: l.isPartitioned, MaxInFlight: maxBytesInFlight, Process: h.alive,
+	}
+	c = &conn{Conn: shaper.NewConn(socket, route), host: h, link: l, socket: socket, local: local, remote: remote}
+
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.sockets != nil {
+		h.sockets[socket] = true
+	}
+	return c, h.sockets != nil
+}
+
+// conn is one end of a connection between two hosts.
+type conn struct {
+	net.Conn
+
+	host          *Host
+	link          *link
+	socket        net.Conn
+	local, remote netip.AddrPort
+}
+
+func (c *conn) LocalAddr() net.Addr { return net.TCPAddrFromAddrPort(c.local) }
+
+func (c *conn) RemoteAddr() net.Addr { return net.TCPAddrFromAddrPort(c.remote) }
+
+func (c *conn) Write(b []byte) (int, error) {
+	n, err := c.Conn.Write(b)
+	c.link.sent.Add(uint64(n))
+	return n, err
+}
+
+func (c *conn) Close() error {
+	c.host.mu.Lock()
+	delete(c.host.sockets, c.socket)
+	c.host.mu.Unlock()
+	return c.Conn.Close()
+}
