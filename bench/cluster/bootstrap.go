@@ -29,6 +29,9 @@ func (c *Cluster) bootstrap(ctx context.Context) (err error) {
 		c.network = simnet.New(c.cfg.Seed)
 		c.network.SetCPU(simulatedClientHost, c.cfg.Meter.NewCPU(0))
 	}
+	if c.cfg.StartHosted != nil {
+		return c.bootstrapHosted(ctx)
+	}
 	if c.cfg.TLS != TLSOff {
 		if err := c.createCA(); err != nil {
 			return err
@@ -43,7 +46,9 @@ func (c *Cluster) bootstrap(ctx context.Context) (err error) {
 	if c.cfg.Topology == Kubernetes {
 		c.nodes, err = c.launchRemoteNodes(ctx)
 	} else {
-		c.nodes, err = c.startNodes(ctx)
+		c.nodes, err = c.startNodes(func(id uint64) (*Node, error) {
+			return c.startNode(ctx, id, nil, c.cfg.NodeConfig(id))
+		})
 	}
 	if err != nil {
 		return err
@@ -89,13 +94,12 @@ func (c *Cluster) issueNodeCertificate(id uint64) (auth.Files, error) {
 
 // startNodes starts the initial nodes concurrently. If some fail to start, it returns the others
 // along with the error, so that Close can stop them.
-func (c *Cluster) startNodes(ctx context.Context) ([]*Node, error) {
+func (c *Cluster) startNodes(start func(id uint64) (*Node, error)) ([]*Node, error) {
 	nodes := make([]*Node, c.cfg.Nodes)
 	errs := make([]error, c.cfg.Nodes)
 	var wg sync.WaitGroup
 	for i := range nodes {
-		id := uint64(i) + 1
-		wg.Go(func() { nodes[i], errs[i] = c.startNode(ctx, id, nil, c.cfg.NodeConfig(id)) })
+		wg.Go(func() { nodes[i], errs[i] = start(uint64(i) + 1) })
 	}
 	wg.Wait()
 	return slices.DeleteFunc(nodes, func(n *Node) bool { return n == nil }), errors.Join(errs...)

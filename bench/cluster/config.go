@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"raftlab/internal/host"
 	"raftlab/internal/simcpu"
 	"raftlab/internal/timer"
 	"raftlab/kv/node"
@@ -100,6 +101,14 @@ type Config struct {
 	Certificate *auth.Certificate
 	// Launcher starts the nodes in the [Kubernetes] topology. raftbench provides it.
 	Launcher Launcher
+	// StartHosted, if not nil, starts other code in place of raftkv, on an emulated host of the [InProcess] or
+	// [Simulated] topology. dir is the node's data directory. Calls for different hosts are concurrent. raftbench
+	// provides it for target.System.StartNode.
+	//
+	// Of the settings of Node, only storage and those of the hardware apply. Any node may win the first election.
+	// [Cluster.Status] has only the role, the term, the applied index and the counters of the hardware. The cluster has
+	// no client, and its members cannot change.
+	StartHosted func(h *host.Host, dir string) (Hosted, error) `json:"-"`
 }
 
 // Launcher starts raftkv nodes on other hosts.
@@ -133,6 +142,8 @@ func (c *Config) validate() error {
 	switch {
 	case c.Topology == Kubernetes && c.Launcher == nil:
 		return errors.New("topology=kubernetes requires Config.Launcher")
+	case c.StartHosted != nil && (c.Topology != InProcess && c.Topology != Simulated || c.TLS != TLSOff):
+		return errors.New("Config.StartHosted requires tls=off, and topology=in-process or topology=simulated")
 	case c.Topology == External && len(c.Endpoints) == 0:
 		return errors.New("topology=external requires endpoints")
 	case c.Topology == Simulated && !timer.IsVirtual():

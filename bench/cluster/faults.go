@@ -9,6 +9,7 @@ import (
 	"syscall"
 
 	"raftlab/internal/dial"
+	"raftlab/internal/shaper"
 	"raftlab/internal/subprocess"
 	"raftlab/kv/node"
 	labv1 "raftlab/proto/raftlab/lab/v1"
@@ -28,9 +29,12 @@ func (c *Cluster) SetFaults(ctx context.Context, n *Node, peers []uint64, faults
 		}
 	}
 	var err error
-	if n.local != nil {
+	switch {
+	case n.local != nil:
 		err = n.local.SetFaults(peers, faults)
-	} else {
+	case n.hosted != nil:
+		err = n.hosted.setFaults(peers, faults)
+	default:
 		err = c.callLab(n, func(lab labv1.LabClient) error {
 			_, err := lab.SetFaults(ctx, &labv1.SetFaultsRequest{PeerIds: peers, Faults: node.FaultsToProto(faults)})
 			return err
@@ -128,12 +132,15 @@ func (c *Cluster) setLinksFrom(ctx context.Context, n *Node, faultsTo func(peer 
 // setting does. The zero DiskFaults ends them, and so does a restart.
 //
 // SetDiskFaults fails if the faults are invalid or the node has no WAL. The error wraps
-// [ErrUnsupported] unless n is a raftkv node that runs in this process or has a debug port.
+// [ErrUnsupported] unless the node runs in this process or has a debug port.
 func (c *Cluster) SetDiskFaults(ctx context.Context, n *Node, faults node.DiskFaults) error {
 	var err error
-	if n.local != nil {
+	switch {
+	case n.local != nil:
 		err = n.local.SetDiskFaults(faults)
-	} else {
+	case n.hosted != nil:
+		n.hosted.host.SetDiskFaults(shaper.DiskFaults(faults))
+	default:
 		err = c.callLab(n, func(lab labv1.LabClient) error {
 			_, err := lab.SetDiskFaults(ctx, &labv1.SetDiskFaultsRequest{DelayNanos: int64(faults.Delay), Stall: faults.Stall})
 			return err

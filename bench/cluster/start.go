@@ -56,8 +56,11 @@ func (c *Cluster) RestartWith(ctx context.Context, id uint64, cfg node.Config) (
 // startLateNode is startNode for a cluster that has already formed. It applies Config.PerNode on top
 // of shared.
 func (c *Cluster) startLateNode(ctx context.Context, id uint64, previous *Node, shared node.Config) (*Node, error) {
-	if c.isAdopted {
+	switch {
+	case c.isAdopted, c.cfg.StartHosted != nil && previous == nil:
 		return nil, ErrUnsupported
+	case c.cfg.StartHosted != nil:
+		return c.restartHosted(ctx, previous)
 	}
 	cfg := c.cfg
 	cfg.Node = shared

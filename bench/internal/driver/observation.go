@@ -1,6 +1,18 @@
 package driver
 
-import labv1 "raftlab/proto/raftlab/lab/v1"
+import (
+	"maps"
+	"strings"
+	"sync"
+
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/param"
+	"raftlab/internal/metric"
+	"raftlab/kv/node"
+	"raftlab/kv/setting"
+	clusterv1 "raftlab/proto/raftlab/cluster/v1"
+	labv1 "raftlab/proto/raftlab/lab/v1"
+)
 
 // Observation is a sample of one node's state and metrics, as returned by an [ObserveFunc]. All
 // fields are optional. Counters, histograms and CPU time are cumulative since the node
@@ -33,4 +45,59 @@ type Observation struct {
 	// Full is true if the node rejects writes because it is out of memory or disk space. Problem
 	// then has the details.
 	Full bool
+}
+
+// ObservationOf returns the role, the progress and the counters in a result of cluster.Cluster.Status, which may be nil.
+func ObservationOf(st *clusterv1.StatusResponse) *Observation {
+	return &Observation{
+		IsLeader: st.GetRole() == clusterv1.Role_ROLE_LEADER,
+		Term:     st.GetTerm(),
+		Applied:  st.GetAppliedIndex(),
+		Keys:     st.GetKeys(),
+		Counters: nodeCounters(st),
+	}
+}
+
+// chunkingTotals maps the names of a peer's counters to those of their totals over all peers.
+var chunkingTotals = map[string]string{
+	"appends_sent":                results.CounterAppends,
+	"entries_sent":                results.CounterAppendEntries,
+	"append_chunks_sent":          results.CounterAppendChunks,
+	"messages_rejected_too_large": results.CounterRejectedTooLarge,
+	"messages_dropped_too_large":  results.CounterDroppedTooLarge,
+}
+
+// isEvidence holds the names of the counters that show whether a node's setting had an effect.
+var isEvidence = sync.OnceValue(func() map[string]bool {
+	names := map[string]bool{}
+	for _, s := range setting.List(&node.Config{}) {
+		for _, name := range s.Evidence {
+			names[name] = true
+		}
+	}
+	return names
+})
+
+// nodeCounters returns a node's counters, plus the totals over all peers of the bytes and messages that
+// it has sent, and of the limits that they reached. It omits gauges, because the difference between two
+// samples of a gauge is meaningless, and busy times, which may run on while the node is suspended.
+func nodeCounters(st *clusterv1.StatusResponse) map[string]uint64 {
+	counters := maps.Clone(st.GetCounters())
+	for name, isGauge := range node.MetricNames() {
+		if isGauge || strings.HasSuffix(name, metric.BusySuffix) {
+			delete(counters, name)
+		}
+	}
+	for _, peer := range st.GetTransport() {
+		counters[results.CounterWireBytes] += peer.GetCounters()["wire_sent_bytes"]
+		for name, n := range peer.GetCounters() {
+			if total, ok := chunkingTotals[name]; ok {
+				counters[total] += n
+			}
+			if isEvidence()[name] || param.LimitCountedBy(name) != "" {
+				counters[name] += n
+			}
+		}
+	}
+	return counters
 }

@@ -40,6 +40,8 @@ type Servers struct {
 	Observe ObserveFunc
 	// State is nil if the nodes cannot hash their state.
 	State StateFunc
+	// Direct calls hosted nodes, and is nil for all others; see [Support.Hosted].
+	Direct target.Client
 }
 
 // Start starts the servers of the target or, in the external topology, attaches to those at

@@ -13,14 +13,33 @@ import (
 // FromSystem returns the driver of a store that is described with the public API. It does not
 // validate the system; [Registry.AddSystem] does.
 func FromSystem(system target.System) *Driver {
-	return &Driver{
+	var topologies []string
+	if system.Start != nil {
+		topologies = append(topologies, cluster.MultiProcess)
+	}
+	if system.StartNode != nil {
+		topologies = append(topologies, cluster.Simulated, cluster.InProcess)
+	}
+	processes := Driver{
 		Name:        system.Name,
 		Usage:       system.Usage,
 		Settings:    system.Settings,
 		Consistency: system.Consistency,
-		Supports:    Support{Topologies: []string{cluster.MultiProcess}},
+		Supports:    Support{Topologies: topologies},
 		Backend:     systemBackend{system: &system},
 	}
+	if system.StartNode == nil {
+		return &processes
+	}
+
+	hosted := processes
+	hosted.Supports = Support{Topologies: topologies, Hardware: true, Events: true, Status: true, Hosted: true}
+	hosted.Backend = hostedBackend{system: &system}
+	if system.Start == nil {
+		return &hosted
+	}
+	processes.byTopology = map[string]*Driver{cluster.Simulated: &hosted, cluster.InProcess: &hosted}
+	return &processes
 }
 
 // systemBackend implements Backend with the callbacks of a target.System.

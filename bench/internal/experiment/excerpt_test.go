@@ -23,7 +23,9 @@ func TestExcerptKeepsTheSettings(t *testing.T) {
 
 		var x Excerpt
 		require.NoError(t, json.Unmarshal(encoded, &x))
-		assert.Equal(t, m.Variants[0].Spec(), x.Matrix().Variants[0].Spec(), fixed)
+		decoded, err := x.Matrix(e.targets)
+		require.NoError(t, err)
+		assert.Equal(t, m.Variants[0].Spec(), decoded.Variants[0].Spec(), fixed)
 		x.Experiment.targets = e.targets
 		assert.Equal(t, *e, x.Experiment, fixed)
 	}

@@ -83,13 +83,17 @@ func (o *ownSettings) targetsWith(key string) []string {
 // unshare returns a target's struct after replacing it with a private copy, so that modifying it
 // does not affect other variants.
 func (o *ownSettings) unshare(target string) any {
-	shared := reflect.ValueOf(o.byTarget[target]).Elem()
-	private := reflect.New(shared.Type())
-	private.Elem().Set(shared)
-
 	o.byTarget = maps.Clone(o.byTarget)
-	o.byTarget[target] = private.Interface()
+	o.byTarget[target] = copyOf(o.byTarget[target])
 	return o.byTarget[target]
+}
+
+// copyOf returns a pointer to a shallow copy of the struct that config points to.
+func copyOf(config any) any {
+	original := reflect.ValueOf(config).Elem()
+	private := reflect.New(original.Type())
+	private.Elem().Set(original)
+	return private.Interface()
 }
 
 // setRejections replaces the rejections of one setting.

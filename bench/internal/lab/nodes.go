@@ -41,7 +41,7 @@ const (
 func (t *trial) newActivityRecorder() *activity.Recorder {
 	bed := t.bed
 	isCharted := t.job.Kind == results.TrialMeasured
-	if !isCharted || !bed.HasStatus {
+	if !isCharted || !bed.IsInstrumented {
 		return nil
 	}
 	return activity.NewRecorder(bed.Nodes.StatusWithActivity)
@@ -69,7 +69,7 @@ func (t *trial) monitorLag(ctx context.Context, recorder *activity.Recorder, pla
 	}
 	m := lag.New(cfg)
 	if bed.HasStatus { // leadership may have moved during the preload
-		m.NoteLeader(cluster.FirstLeader)
+		m.NoteLeader(bed.FirstLeader)
 	}
 	if bed.CutOff != nil {
 		m.Excuse(bed.CutOff)

@@ -32,7 +32,7 @@ func (p *Planner) RecordingBudget(compared []*experiment.Variant) int {
 		s := v.Spec()
 		hasOneClock := s.IsSimulated() || s.InProcess() || s.Cluster.Topology == cluster.MultiProcess
 		isSameBuild := s.Cluster.ServerBin == compared[0].Spec().Cluster.ServerBin
-		if !hasOneClock || !isSameBuild || !s.Driver.Supports.Status {
+		if !hasOneClock || !isSameBuild || !s.Driver.Supports.Instrumented {
 			return 0
 		}
 	}
@@ -45,7 +45,7 @@ func (p *Planner) RecordingBudget(compared []*experiment.Variant) int {
 
 // prepareRecording gives the servers of a connected trial a capture, if its job asks for one.
 func (t *trial) prepareRecording() {
-	if t.job.RecordingBudget > 0 && t.bed.HasStatus && t.generator.addr == "" {
+	if t.job.RecordingBudget > 0 && t.bed.IsInstrumented && t.generator.addr == "" {
 		t.bed.Capture = capture.New(t.bed.Nodes, t.job.RecordingBudget)
 	}
 }

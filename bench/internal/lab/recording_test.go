@@ -4,8 +4,10 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/experiment/variant"
 )
 
@@ -20,7 +22,9 @@ func TestAllVariantsOfAComparisonRecordOrNone(t *testing.T) {
 		assert.Equal(t, steadyBudget, p.RecordingBudget(variants))
 		x := p.matrix.Excerpt(variants[1])
 		change(x.Spec)
-		variants[1] = &x.Matrix().Variants[0]
+		changed, err := x.Matrix(experiment.NewRegistry())
+		require.NoError(t, err)
+		variants[1] = &changed.Variants[0]
 		assert.Zero(t, p.RecordingBudget(variants), name)
 	}
 }

@@ -68,13 +68,13 @@ func (t *trial) newSetbackMonitor(ctx context.Context) *setbackMonitor {
 	m := &setbackMonitor{cluster: t.bed.Nodes}
 	for _, n := range m.cluster.Nodes() {
 		for _, peer := range m.cluster.Nodes() {
-			carriesLog := n.ID == cluster.FirstLeader && peer != n
+			carriesLog := n.ID == t.bed.FirstLeader && peer != n
 			if usesLinks && carriesLog && c.LinkConfig(n.ID, peer.ID).LinkLoss > 0 {
 				m.addLink(n, peer.ID)
 			}
 		}
 		own := c.NodeConfig(n.ID).Effective()
-		if quorum.DiskBandwidth > 0 && own.DiskBandwidth == quorum.DiskBandwidth {
+		if t.bed.IsInstrumented && quorum.DiskBandwidth > 0 && own.DiskBandwidth == quorum.DiskBandwidth {
 			m.addDisk(n, arithmetic.SnapshotShare(s, &own))
 		}
 		hasTail := own.DiskDelayP99 > own.DiskDelay

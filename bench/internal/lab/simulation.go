@@ -205,8 +205,12 @@ func (l *Lab) startSimulation(ctx context.Context, b *Batch, job Job, attempt in
 		s.unreported = append(s.unreported, Activity{Job: job, Interval: m.Interval, Keys: m.Keys, Interim: m.Interim})
 		l.announceSimulationNews()
 	}
+	program := &simulator
+	if job.Variant.Spec().Driver.Supports.Hosted {
+		program = &hostedSimulator
+	}
 	go func() {
-		s.err = simulator.Run(ctx, request, interrupt, receive)
+		s.err = program.Run(ctx, request, interrupt, receive)
 		close(s.done)
 		l.announceSimulationNews()
 	}()

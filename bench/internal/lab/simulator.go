@@ -5,6 +5,7 @@ import (
 	"runtime/debug"
 	"time"
 
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/lab/bubble"
 	"raftlab/bench/internal/load"
@@ -32,7 +33,26 @@ const simulatorGOGC = 200
 // status line is due.
 const pulseInterval = 250 * time.Millisecond
 
-func init() { simulator.Serve() }
+// hostedSimulator is simulator for hosted nodes. Its child has to reach main, which knows their code.
+var hostedSimulator = simulator
+
+// childTargets holds the targets of a child process.
+var childTargets = experiment.NewRegistry()
+
+func init() {
+	hostedSimulator.Name = "hosted-trial"
+	simulator.Serve()
+}
+
+// ServeTrial returns at once, unless this process was started for a trial of one of the targets.
+func ServeTrial(targets *driver.Registry) {
+	child := hostedSimulator
+	child.Main = func(ctx context.Context, request simulatorRequest, host *bubble.Host[simulatorMessage]) {
+		childTargets = targets
+		simulate(ctx, request, host)
+	}
+	child.Serve()
+}
 
 // simulatorRequest describes a trial, and what it needs to know about its run.
 type simulatorRequest struct {
@@ -75,7 +95,10 @@ func simulate(ctx context.Context, request simulatorRequest, host *bubble.Host[s
 }
 
 func (r *simulatorRequest) measure(ctx context.Context, host *bubble.Host[simulatorMessage]) (simulatorResult, error) {
-	matrix := r.Excerpt.Matrix()
+	matrix, err := r.Excerpt.Matrix(childTargets)
+	if err != nil {
+		return simulatorResult{}, err
+	}
 	job := &r.Batch.Jobs[0]
 	job.Variant = &matrix.Variants[0]
 

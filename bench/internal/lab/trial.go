@@ -224,7 +224,7 @@ func (t *trial) watch(ctx context.Context, exitsPlanned bool) (context.Context, 
 
 // mayExceedLimit reports whether the leader can build a message that a follower does not accept.
 func mayExceedLimit(s *variant.Spec, bed *testbed.Testbed) bool {
-	return bed.HasStatus && slices.ContainsFunc(s.NodeConfigs(), func(cfg node.Config) bool {
+	return bed.IsInstrumented && slices.ContainsFunc(s.NodeConfigs(), func(cfg node.Config) bool {
 		chunking := cfg.ChunkingStrategy()
 		return !chunking.CutsEntries || chunking.LearnsLimit
 	})

@@ -4,21 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"strings"
 	"sync"
 
 	"google.golang.org/grpc"
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/driver"
-	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/results/param"
 	"raftlab/internal/dial"
-	"raftlab/internal/metric"
-	"raftlab/kv/node"
-	"raftlab/kv/setting"
-	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 	labv1 "raftlab/proto/raftlab/lab/v1"
 )
 
@@ -81,26 +73,25 @@ func (d *debugConns) close() error {
 func observeNode(
 	ctx context.Context, c *cluster.Cluster, n *cluster.Node, debugConn *grpc.ClientConn,
 ) (*driver.Observation, error) {
-	o := &driver.Observation{}
+	var histograms []*labv1.Histogram
+	var usage *labv1.UsageResponse
 	if local := n.Local(); local != nil {
-		o.Histograms = local.Stages().GetHistograms()
+		histograms = local.Stages().GetHistograms()
 	} else if debugConn != nil {
 		// A failed call returns a nil response, which leaves the field empty.
 		lab := labv1.NewLabClient(debugConn)
 		stages, _ := lab.Stages(ctx, &labv1.StagesRequest{})
-		o.Histograms = stages.GetHistograms()
-		o.Usage, _ = lab.Usage(ctx, &labv1.UsageRequest{})
+		histograms = stages.GetHistograms()
+		usage, _ = lab.Usage(ctx, &labv1.UsageRequest{})
 	}
 
 	st, err := c.Status(ctx, n)
+	o := driver.ObservationOf(st)
+	o.Histograms = histograms
+	o.Usage = usage
 	if err != nil {
 		return o, err
 	}
-	o.IsLeader = st.GetRole() == clusterv1.Role_ROLE_LEADER
-	o.Term = st.GetTerm()
-	o.Applied = st.GetAppliedIndex()
-	o.Keys = st.GetKeys()
-	o.Counters = nodeCounters(st)
 
 	if reason := st.GetWriteRejection(); reason != "" {
 		o.Problem = fmt.Sprintf("node %d needs more room, or fewer keys or smaller values: %s", n.ID, reason)
@@ -114,48 +105,4 @@ func observeNode(
 		}
 	}
 	return o, nil
-}
-
-// chunkingTotals maps the names of a peer's counters to those of their totals over all peers.
-var chunkingTotals = map[string]string{
-	"appends_sent":                results.CounterAppends,
-	"entries_sent":                results.CounterAppendEntries,
-	"append_chunks_sent":          results.CounterAppendChunks,
-	"messages_rejected_too_large": results.CounterRejectedTooLarge,
-	"messages_dropped_too_large":  results.CounterDroppedTooLarge,
-}
-
-// isEvidence holds the names of the counters that show whether a node's setting had an effect.
-var isEvidence = sync.OnceValue(func() map[string]bool {
-	names := map[string]bool{}
-	for _, s := range setting.List(&node.Config{}) {
-		for _, name := range s.Evidence {
-			names[name] = true
-		}
-	}
-	return names
-})
-
-// nodeCounters returns a node's counters, plus the totals over all peers of the bytes and messages that
-// it has sent, and of the limits that they reached. It omits gauges, because the difference between two
-// samples of a gauge is meaningless, and busy times, which may run on while the node is suspended.
-func nodeCounters(st *clusterv1.StatusResponse) map[string]uint64 {
-	counters := maps.Clone(st.GetCounters())
-	for name, isGauge := range node.MetricNames() {
-		if isGauge || strings.HasSuffix(name, metric.BusySuffix) {
-			delete(counters, name)
-		}
-	}
-	for _, peer := range st.GetTransport() {
-		counters[results.CounterWireBytes] += peer.GetCounters()["wire_sent_bytes"]
-		for name, n := range peer.GetCounters() {
-			if total, ok := chunkingTotals[name]; ok {
-				counters[total] += n
-			}
-			if isEvidence()[name] || param.LimitCountedBy(name) != "" {
-				counters[name] += n
-			}
-		}
-	}
-	return counters
 }

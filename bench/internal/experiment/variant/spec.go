@@ -7,6 +7,7 @@ package variant
 import (
 	"maps"
 	"slices"
+	"strconv"
 	"time"
 
 	"raftlab/bench/cluster"
@@ -82,6 +83,22 @@ func (s *Spec) StartsServer() bool {
 // HasFollowers reports whether raftbench starts a follower, if only by an event.
 func (s *Spec) HasFollowers() bool {
 	return !s.IsExternal() && (s.Cluster.Nodes > 1 || s.Events.Has(eventscript.Action.AddsNode))
+}
+
+// FirstNamingNodes returns a setting or an event that names a node by its ID, as the user would write it, or "".
+func (s *Spec) FirstNamingNodes() string {
+	if keys := slices.Sorted(maps.Keys(s.Cluster.PerNode)); len(keys) > 0 {
+		return keys[0] + "=" + s.Cluster.PerNode[keys[0]]
+	}
+	isID := func(node string) bool {
+		return node != "" && node != eventscript.NodeLeader && node != eventscript.NodeFollower
+	}
+	for _, step := range s.Events {
+		if isID(step.Node) || isID(step.Peer) {
+			return "the event " + strconv.Quote(step.Text)
+		}
+	}
+	return ""
 }
 
 // NodeConfigs returns the effective settings of each node, in the order of their IDs.

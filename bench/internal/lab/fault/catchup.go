@@ -222,7 +222,9 @@ func (inj *Injector) addCatchUps(r *results.EventResult, wasInterrupted bool) (d
 		seconds := result.Time.Seconds()
 		if seconds >= r.CatchUpS {
 			r.CatchUpS = seconds
-			r.CatchUpSource = sourceOf(result)
+			if inj.bed.IsInstrumented { // other nodes do not count their snapshots
+				r.CatchUpSource = sourceOf(result)
+			}
 			r.CatchUpUsage = c.used
 		}
 		timeCensored = timeCensored || !result.UnderLoad
@@ -271,7 +273,7 @@ type sentTraffic struct {
 // trafficTo returns what the leader has sent to a node, or nil if that is unknown. It does not wait
 // for an election, which would hold up the script.
 func (inj *Injector) trafficTo(ctx context.Context, id uint64) *sentTraffic {
-	if !inj.bed.HasStatus {
+	if !inj.bed.IsInstrumented {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, trafficTimeout)

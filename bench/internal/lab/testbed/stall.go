@@ -60,7 +60,7 @@ func fittingAppendSize(leaderConfig map[string]string, limit uint64) uint64 {
 
 // CancelOnStall calls cancel with a permanent *StallError if replication stalls before ctx is done.
 // With needsAllPeers, a single blocked follower is a stall. It returns at once and watches in the
-// background. It requires HasStatus.
+// background. It requires IsInstrumented.
 func (b *Testbed) CancelOnStall(ctx context.Context, cancel context.CancelCauseFunc, needsAllPeers bool) {
 	detector := stallDetector{needsAllPeers: needsAllPeers}
 	go func() {

@@ -20,6 +20,7 @@ func Driver(system target.System, observe driver.ObserveFunc) *driver.Driver {
 	d := driver.FromSystem(system)
 	d.Supports = driver.FullSupport()
 	d.Supports.Status = false
+	d.Supports.Instrumented = false
 	d.Supports.ServerBin = false
 	d.Backend = backend{system: system, observe: observe}
 	return d

@@ -1,0 +1,121 @@
+package driver
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"raftlab/bench/internal/load"
+	"raftlab/internal/host"
+	"raftlab/internal/simcpu"
+	"raftlab/internal/timer"
+)
+
+const (
+	// statusLifetime is for how long a node is taken to lead after it has said so. Asking for each request would
+	// charge the node for a status that may be expensive.
+	statusLifetime = 10 * time.Millisecond
+	// retryDelay is the pause of a client that has tried every node.
+	retryDelay = 10 * time.Millisecond
+)
+
+var errNotLeader = errors.New("no node is the leader")
+
+// directClient implements target.Client by calling the leader of hosted nodes, without an RPC.
+type directClient struct {
+	nodes  *hostedNodes
+	cpu    *simcpu.CPU  // takes the work of the clients, which would otherwise be charged to a node
+	leader atomic.Int64 // the index of the node to try next
+}
+
+func newDirectClient(nodes *hostedNodes, cpu *simcpu.CPU) *directClient {
+	return &directClient{nodes: nodes, cpu: cpu}
+}
+
+// response is the outcome of a request to one node.
+type response struct {
+	value []byte
+	found bool
+	err   error
+}
+
+func (c *directClient) Put(ctx context.Context, key, value []byte) error {
+	both := slices.Concat(key, value) // the node may retain them
+	key, value = both[:len(key):len(key)], both[len(key):]
+	put := func(n *hostedNode) response { return response{err: n.node.Put(ctx, key, value)} }
+	return c.call(ctx, put, wasNotExecuted).err
+}
+
+func (c *directClient) Get(ctx context.Context, key []byte) (value []byte, found bool, err error) {
+	key = bytes.Clone(key) // the call may outlast ctx
+	get := func(n *hostedNode) (r response) {
+		r.value, r.found, r.err = n.node.Get(ctx, key)
+		return r
+	}
+	r := c.call(ctx, get, func(err error) bool { return !load.IsPermanent(err) })
+	return bytes.Clone(r.value), r.found, r.err
+}
+
+func (*directClient) Close() error { return nil }
+
+// wasNotExecuted reports whether a request has failed before it reached the code of a leader.
+func wasNotExecuted(err error) bool {
+	return errors.Is(err, errNotLeader) || errors.Is(err, host.ErrRefused)
+}
+
+// call sends a request to one node after another, until it succeeds, fails for good, or ctx is done.
+func (c *directClient) call(
+	ctx context.Context, execute func(*hostedNode) response, mayRepeat func(error) bool,
+) response {
+	size := int64(len(c.nodes.latest))
+	for attempt := int64(1); ; attempt++ {
+		i := c.leader.Load()
+		r := c.nodes.latest[i].Load().request(ctx, execute)
+		c.cpu.Wake()
+		if r.err == nil {
+			return r
+		}
+		c.leader.CompareAndSwap(i, (i+1)%size)
+		if !mayRepeat(r.err) || ctx.Err() != nil {
+			return r
+		}
+		if attempt%size == 0 && timer.Sleep(ctx, retryDelay) != nil {
+			return response{err: fmt.Errorf("%w: %w", ctx.Err(), r.err)}
+		}
+	}
+}
+
+// request has the node execute a request if it leads.
+func (n *hostedNode) request(ctx context.Context, execute func(*hostedNode) response) response {
+	r, err := host.Call(ctx, n.host, func() (response, []byte) {
+		if !n.leads() {
+			return response{err: errNotLeader}, nil
+		}
+		r := execute(n)
+		if r.err != nil {
+			n.leadsUntil.Store(0)
+		}
+		return r, r.value
+	})
+	if err != nil {
+		return response{err: err}
+	}
+	return r
+}
+
+// leads reports whether the node has said within statusLifetime that it is the leader.
+func (n *hostedNode) leads() bool {
+	now := time.Now()
+	if now.UnixNano() < n.leadsUntil.Load() {
+		return true
+	}
+	isLeader := n.node.Status().IsLeader
+	if isLeader {
+		n.leadsUntil.Store(now.Add(statusLifetime).UnixNano())
+	}
+	return isLeader
+}

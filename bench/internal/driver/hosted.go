@@ -1,0 +1,106 @@
+package driver
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/target"
+	"raftlab/internal/host"
+	"raftlab/kv/client"
+)
+
+// hostedBackend implements Backend with the StartNode of a target.System.
+type hostedBackend struct{ system *target.System }
+
+func (b hostedBackend) Start(ctx context.Context, cfg StartConfig) (*Servers, error) {
+	nodes := &hostedNodes{
+		start:    b.system.StartNode,
+		settings: cfg.Settings,
+		latest:   make([]atomic.Pointer[hostedNode], cfg.Cluster.Nodes),
+	}
+	cfg.Cluster.StartHosted = nodes.startNode
+	c, err := cluster.Start(ctx, cfg.Cluster)
+	if err != nil {
+		if !errors.Is(ctx.Err(), context.Canceled) { // the next attempt would run the same code
+			err = target.Permanent(err)
+		}
+		return nil, err
+	}
+
+	s := &Servers{Cluster: c, Direct: newDirectClient(nodes, cfg.Cluster.Meter.NewCPU(0))}
+	s.Observe = func(ctx context.Context, n *cluster.Node) (*Observation, error) {
+		st, err := c.Status(ctx, n)
+		if err != nil {
+			return nil, err
+		}
+		return ObservationOf(st), nil
+	}
+	if _, canHash := nodes.latest[0].Load().node.(target.Hasher); canHash {
+		s.State = c.State
+	}
+	return s, nil
+}
+
+func (b hostedBackend) NewClient(cfg ClientConfig) (Client, error) {
+	if cfg.Direct == nil {
+		return nil, errors.New("target " + b.system.Name + " can be loaded only from the process of its nodes")
+	}
+	system := *b.system
+	system.Connect = func(context.Context, target.Connection) (target.Client, error) { return cfg.Direct, nil }
+	return newSystemClient(&system, target.Connection{}, cfg.ReadMode == client.ReadStale), nil
+}
+
+// hostedNodes holds the nodes of one cluster.
+type hostedNodes struct {
+	start    func(*target.Host) (target.Node, error)
+	settings any
+	latest   []atomic.Pointer[hostedNode] // by ID minus 1, whether or not they are still running
+}
+
+// startNode implements cluster.Config.StartHosted.
+func (ns *hostedNodes) startNode(h *host.Host, dir string) (cluster.Hosted, error) {
+	machine := &target.Host{
+		ID: h.ID(), Peers: h.Peers(), Settings: ns.settings, Listener: h.Listener(), Dial: h.Dial, Sync: h.Sync, Dir: dir,
+	}
+	slot := &ns.latest[h.ID()-1]
+	if previous := slot.Load(); previous != nil {
+		machine.Saved = previous.saved
+	}
+	node, err := ns.start(machine)
+	switch {
+	case err != nil:
+		return nil, err
+	case node == nil:
+		return nil, errors.New("System.StartNode returned neither a node nor an error")
+	}
+	n := &hostedNode{host: h, node: node, saved: machine.Saved}
+	slot.Store(n)
+	return n, nil
+}
+
+// hostedNode adapts a target.Node to cluster.Hosted.
+type hostedNode struct {
+	host  *host.Host
+	node  target.Node
+	saved any // see target.Host
+
+	leadsUntil atomic.Int64 // in Unix nanoseconds; see leads
+}
+
+func (n *hostedNode) Status() (isLeader bool, term, applied uint64) {
+	st := n.node.Status()
+	return st.IsLeader, st.Term, st.Applied
+}
+
+func (n *hostedNode) State() (cluster.State, error) {
+	hasher, ok := n.node.(target.Hasher)
+	if !ok {
+		return cluster.State{}, errors.New("it has no method Hash")
+	}
+	applied, hash := hasher.Hash()
+	return cluster.State{Applied: applied, Hash: hash}, nil
+}
+
+func (n *hostedNode) Stop() { n.node.Stop() }

@@ -1,0 +1,71 @@
+package target
+
+import (
+	"context"
+	"net"
+)
+
+// Host is the machine on which [System.StartNode] starts a node. It is experimental, and may change in any release.
+//
+// The node must reach its peers only through Listener and Dial, and must call Sync wherever it would call fsync.
+// The lab then gives it the links, the interface and the disk that the settings describe.
+type Host struct {
+	// ID is the ID of the node, which counts from 1.
+	ID int
+	// Peers has the address of every node, in the form IP:port. Peers[ID-1] is this node's own.
+	Peers []string
+	// Settings holds the variant's settings. It has the type of [System.Settings], and must not be modified.
+	Settings any
+
+	// Listener accepts the connections that other nodes dial.
+	Listener net.Listener
+	// Dial connects to one of Peers. It is safe for concurrent use.
+	Dial func(ctx context.Context, addr string) (net.Conn, error)
+	// Sync takes as long as an fsync after a write of size bytes, and stores nothing. With storage=memory, and
+	// once the node has been killed, it returns at once. It is safe for concurrent use.
+	Sync func(size int)
+
+	// Saved is nil at the node's first start. What StartNode leaves in it, such as a log in memory, is there again
+	// when the node restarts.
+	Saved any
+	// Dir is a directory that is empty at the node's first start, and keeps its files when the node restarts. It is
+	// on a real disk, so turn off the fsyncs of a store that uses it, and call Sync in their place.
+	Dir string
+}
+
+// Node is a running member of a replicated key-value store. It is experimental, and may change in any release. Its
+// methods must be safe for concurrent use.
+//
+// The lab's clients call the node whose status says that it leads. After an error, they look for the leader again.
+// They repeat a get, but never a put, whose outcome they record as unknown.
+type Node interface {
+	// Put returns once the write is committed. It may retain key and value, and need not return when ctx is done.
+	Put(ctx context.Context, key, value []byte) error
+	// Get returns the value of the latest acknowledged put, which the lab does not modify. A missing key is not an
+	// error: found is false. Get need not return when ctx is done.
+	Get(ctx context.Context, key []byte) (value []byte, found bool, err error)
+	// Status describes the node now. The lab calls it about every 10 ms, so it should not wait for a disk or a peer.
+	Status() Status
+	// Stop ends the node's goroutines, and returns once they no longer use [Host.Saved] and [Host.Dir]. The lab has
+	// already closed the listener and reset the connections, so the peers see a crash however gracefully it stops.
+	// Calls of the other methods may still be in progress, or follow.
+	Stop()
+}
+
+// Status is a node's view of itself.
+type Status struct {
+	// IsLeader reports whether the node believes that it is the leader.
+	IsLeader bool
+	// Term is the node's current term. If several nodes claim to lead, the highest term wins.
+	Term uint64
+	// Applied is the index of the last entry that the node has applied. A follower has caught up when it has the
+	// leader's.
+	Applied uint64
+}
+
+// Hasher is an optional interface for a [Node]. Without it, --verify cannot compare the replicas.
+type Hasher interface {
+	// Hash returns a hash of the state machine, which must not be empty, and the position in the log that it belongs
+	// to. That may be an index, or the number of commands applied. Nodes at the same position must have the same hash.
+	Hash() (applied uint64, hash []byte)
+}
