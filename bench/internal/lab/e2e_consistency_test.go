@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/eventscript"
 	"raftlab/bench/internal/testsupport/fakestore"
@@ -104,7 +105,9 @@ func TestTrialsThatFailAreVerified(t *testing.T) {
 				o.Verify = true
 				x := o.matrix.Excerpt(&o.matrix.Variants[0])
 				x.Spec.Events = plan
-				o.matrix.Variants[0] = x.Matrix().Variants[0]
+				changed, err := x.Matrix(experiment.NewRegistry())
+				require.NoError(t, err)
+				o.matrix.Variants[0] = changed.Variants[0]
 			})
 			trial := &run.Trials[0]
 			require.NotEqual(t, results.OutcomeOK, trial.Outcome)
