@@ -1,0 +1,253 @@
+package driver
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/testsupport/toystore"
+	"raftlab/bench/target"
+	"raftlab/kv/node"
+	"raftlab/transport"
+)
+
+// startHosted starts three nodes in virtual time, with a WAL.
+func startHosted(t *testing.T, system target.System, cfg cluster.Config) (*Servers, error) {
+	t.Helper()
+	cfg.Topology = cluster.Simulated
+	cfg.Nodes = 3
+	cfg.Node.Storage = node.StorageWAL
+	cfg.DataRoot = t.TempDir()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	s, err := FromSystem(system).In(cfg.Topology).Start(ctx, StartConfig{Cluster: cfg, Settings: system.Settings})
+	if err == nil {
+		t.Cleanup(func() { assert.NoError(t, s.Cluster.Close()) })
+	}
+	return s, err
+}
+
+// A put of the toy takes two fsyncs and a round trip to the faster follower.
+func TestHostedNodesHaveTheirHardware(t *testing.T) {
+	const ms = time.Millisecond
+	synctest.Test(t, func(t *testing.T) {
+		s, err := startHosted(t, toystore.System(), cluster.Config{
+			Node:    node.Config{LinkDelay: 10 * ms, DiskDelay: 5 * ms},
+			PerNode: map[string]string{"link-delay@3": "40ms", "disk-delay@2": "7ms", "client-delay@1": "100ms"},
+		})
+		require.NoError(t, err)
+		c := s.Cluster
+		assertPutTakes := func(want time.Duration) {
+			t.Helper()
+			time.Sleep(time.Second)
+			start := time.Now()
+			require.NoError(t, s.Direct.Put(t.Context(), []byte("k"), []byte("v")))
+			assert.InDelta(t, want, time.Since(start), float64(ms))
+		}
+		assertPutTakes((200 + 5 + 20 + 7) * ms)
+		require.NoError(t, c.SetDiskFaults(t.Context(), c.Node(1), node.DiskFaults{Delay: 50 * ms}))
+		assertPutTakes((200 + 55 + 20 + 7) * ms)
+		require.NoError(t, c.SetFaultsAround(t.Context(), c.Node(2), transport.Faults{Partition: true}))
+		assertPutTakes((200 + 55 + 80 + 5) * ms)
+
+		o, err := s.Observe(t.Context(), c.Node(1))
+		require.NoError(t, err)
+		assert.True(t, o.IsLeader)
+		assert.EqualValues(t, 3, o.Applied)
+		assert.EqualValues(t, 3, o.Counters["wal_fsyncs"])
+		assert.Positive(t, o.Counters[results.CounterWireBytes])
+
+		require.NoError(t, c.Node(2).Kill())
+		require.NoError(t, c.Node(3).Kill())
+		_, err = c.Restart(t.Context(), 3)
+		require.NoError(t, err)
+		require.NoError(t, s.Direct.Put(t.Context(), nil, nil)) // makes the leader dial again
+		assertPutTakes((200 + 55 + 80 + 5) * ms)
+		leader, err := s.State(t.Context(), c.Node(1), true)
+		require.NoError(t, err)
+		restarted, err := s.State(t.Context(), c.Node(3), true)
+		require.NoError(t, err)
+		assert.Equal(t, leader, restarted)
+		_, err = c.AddLearner(t.Context())
+		assert.ErrorIs(t, err, cluster.ErrUnsupported)
+	})
+}
+
+// script decides what scripted nodes do, and records what they were asked.
+type script struct {
+	leader   atomic.Int64
+	stopTime time.Duration
+
+	mu       sync.Mutex
+	failures []error // of the next requests
+	requests []int   // the IDs of the nodes that got them
+	running  int
+}
+
+type scriptedNode struct {
+	*script
+
+	id int
+}
+
+func (s *script) system(onStart func(*target.Host) error) target.System {
+	return target.System{Name: "scripted", StartNode: func(h *target.Host) (target.Node, error) {
+		if onStart != nil {
+			if err := onStart(h); err != nil {
+				return nil, err
+			}
+		}
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.running++
+		return scriptedNode{script: s, id: h.ID}, nil
+	}}
+}
+
+func (n scriptedNode) Put(context.Context, []byte, []byte) (err error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.requests = append(n.requests, n.id)
+	if len(n.failures) > 0 {
+		err, n.failures = n.failures[0], n.failures[1:]
+	}
+	return err
+}
+
+func (n scriptedNode) Get(ctx context.Context, _ []byte) ([]byte, bool, error) {
+	return nil, false, n.Put(ctx, nil, nil)
+}
+
+func (n scriptedNode) Status() target.Status {
+	return target.Status{IsLeader: n.leader.Load() == int64(n.id)}
+}
+
+func (n scriptedNode) Stop() {
+	time.Sleep(n.stopTime)
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.running--
+}
+
+func TestDirectClientFollowsTheLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var sc script
+		sc.leader.Store(3)
+		s, err := startHosted(t, sc.system(nil), cluster.Config{})
+		require.NoError(t, err)
+		assert.Nil(t, s.State, "the nodes have no hash")
+		put := func() error { return s.Direct.Put(t.Context(), nil, nil) }
+		require.NoError(t, put())
+
+		sc.leader.Store(2) // node 3 would still accept a put, as a follower that forwards does
+		time.Sleep(statusLifetime)
+		require.NoError(t, put())
+
+		require.NoError(t, s.Cluster.Node(2).Kill())
+		time.AfterFunc(time.Second, func() { sc.leader.Store(1) })
+		require.NoError(t, put())
+		assert.Equal(t, []int{3, 2, 1}, sc.requests)
+
+		sc.leader.Store(0)
+		time.Sleep(statusLifetime)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		assert.ErrorIs(t, s.Direct.Put(ctx, nil, nil), context.DeadlineExceeded)
+	})
+}
+
+// A put that is repeated could be applied twice, with another one in between.
+func TestDirectClientRepeatsOnlyGets(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var sc script
+		sc.leader.Store(1)
+		s, err := startHosted(t, sc.system(nil), cluster.Config{})
+		require.NoError(t, err)
+		deposed, tooLarge := errors.New("leadership lost"), target.Permanent(errors.New("too large"))
+
+		sc.failures = []error{deposed}
+		require.ErrorIs(t, s.Direct.Put(t.Context(), nil, nil), deposed)
+		sc.failures = []error{deposed, deposed, tooLarge}
+		_, _, err = s.Direct.Get(t.Context(), nil)
+		require.ErrorIs(t, err, tooLarge)
+		assert.Equal(t, []int{1, 1, 1, 1}, sc.requests)
+	})
+}
+
+func TestRestartKeepsSavedAndDir(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		sc := script{stopTime: time.Second}
+		sc.leader.Store(1)
+		restarts := 0
+		s, err := startHosted(t, sc.system(func(h *target.Host) error {
+			file := filepath.Join(h.Dir, "log")
+			if h.Saved == nil {
+				assert.NoFileExists(t, file)
+				h.Saved = h.ID
+				return os.WriteFile(file, nil, 0o600)
+			}
+			restarts++
+			assert.Equal(t, h.ID, h.Saved)
+			assert.FileExists(t, file)
+			assert.Equal(t, 2, sc.running, "the previous node must have stopped")
+			return nil
+		}), cluster.Config{})
+		require.NoError(t, err)
+		for range 2 {
+			require.NoError(t, s.Cluster.Node(2).Kill())
+			_, err = s.Cluster.Restart(t.Context(), 2)
+			require.NoError(t, err)
+		}
+		assert.Equal(t, 2, restarts)
+		require.NoError(t, s.Cluster.Close())
+		assert.Zero(t, sc.running)
+	})
+}
+
+func TestHostedNodesFailToStart(t *testing.T) {
+	for want, onStart := range map[string]func(*target.Host) error{
+		"no node reported that it leads": nil,
+		"node 2 did not start: bad option": func(h *target.Host) error {
+			if h.ID == 2 {
+				return errors.New("bad option")
+			}
+			return nil
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var sc script
+			_, err := startHosted(t, sc.system(onStart), cluster.Config{})
+			require.ErrorContains(t, err, want)
+			assert.True(t, load.IsPermanent(err))
+			assert.Zero(t, sc.running)
+		})
+	}
+}
+
+func TestSupportDependsOnTheTopology(t *testing.T) {
+	system := toystore.System()
+	assert.Equal(t, []string{cluster.Simulated, cluster.InProcess}, FromSystem(system).Supports.Topologies)
+
+	system.Start = func(context.Context, target.Cluster) (*target.Servers, error) { return nil, errors.ErrUnsupported }
+	both := FromSystem(system)
+	for topology, isHosted := range map[string]bool{
+		cluster.MultiProcess: false, cluster.Simulated: true, cluster.InProcess: true,
+	} {
+		supports := both.In(topology).Supports
+		assert.Contains(t, supports.Topologies, topology)
+		assert.Equal(t, isHosted, supports.Hosted, topology)
+		assert.Equal(t, isHosted, supports.Hardware, topology)
+	}
+}
