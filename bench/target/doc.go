@@ -2,15 +2,19 @@
 // benchmark.
 //
 // Describe the store as a [System] and pass it to raftbench.Main. It is then available as
-// --target NAME:
+// --target NAME, and raftbench starts a fresh cluster for each trial, measures its puts and gets, and
+// compares its settings. A store can run in two ways:
 //
-//	func main() {
-//		raftbench.Main(target.System{Name: "mystore", Start: start, Connect: connect})
-//	}
+//	                          System.StartNode           System.Start and System.Connect
+//	the nodes are             Go code in this program    any processes
+//	topology                  simulated, in-process      multi-process
+//	links, disks and events   yes                        no
+//	--explain                 yes                        no
+//	clients use               direct calls               the store's own protocol
 //
-// raftbench starts a fresh cluster on this machine for each trial, measures its puts and gets, and
-// compares its settings. Emulated links and disks, events and --endpoints are only for raftkv.
+// With [System.StartNode], the lab provides a [Host] for each [Node]. That interface is experimental, and may change
+// in any release. docs/libraries.md shows how to use it, and the module bench/stores has complete examples for
+// hashicorp/raft and go.etcd.io/raft.
 //
-// docs/libraries.md shows how to add a store. The module bench/stores has complete implementations for
-// etcd, NATS, hashicorp/raft and dragonboat.
+// The example below uses [System.Start], as bench/stores does for etcd, NATS, hashicorp/raft and dragonboat.
 package target
