@@ -21,13 +21,13 @@ func TestCommandsWithAnotherStore(t *testing.T) {
 		{args: "show store --fields", want: `^fsync .* sync each write \(affects a guarantee\)\n$`},
 		{
 			args: "list --set target=store",
-			want: `(?s)^Load:\n  concurrency +\d.*do not apply:.*\n  tls +only raftkv supports tls=on\n`,
+			want: `(?s)^Load:\n  concurrency +\d.*do not apply:.*\n  tls +it does not support tls=on\n`,
 		},
 		{args: "show other --fields", code: exitUsage, want: `"other" is not another store of this program`},
 		{args: "run store", code: exitUsage, want: "measure it with --set target=store"},
 		{args: "run --target store --endpoints host:1", code: exitUsage, want: "store does not support --endpoints:"},
 		{args: "run --target store --profile-kind block", code: exitUsage, want: "does not support profile-kind=block:"},
-		{args: "run failover --target raftkv,store", code: exitUsage, want: "store does not support events="},
+		{args: "run failover --target raftkv,store", code: exitUsage, want: "store does not support the event "},
 		{args: "overview --target store", code: exitUsage, want: "target=store does not support "},
 	} {
 		var output strings.Builder

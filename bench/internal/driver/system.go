@@ -25,7 +25,7 @@ func FromSystem(system target.System) *Driver {
 		Usage:       system.Usage,
 		Settings:    system.Settings,
 		Consistency: system.Consistency,
-		Supports:    Support{Topologies: topologies},
+		Supports:    Support{Topologies: topologies, Connections: true},
 		Backend:     systemBackend{system: &system},
 	}
 	if system.StartNode == nil {

@@ -27,6 +27,9 @@ func (s *Settings) lookupPerNode(key string) (setting.Setting, error) {
 	}
 	cfg := s.Node
 	field, err := cluster.PerNodeSetting(&cfg, key)
+	if name := setting.NameOf(key); err != nil && len(s.own.targetsWith(name)) > 0 && !param.IsSetting(name) {
+		return field, setting.Errorf(key, "", "cannot name nodes, because all of them get the same value of %s", name)
+	}
 	if err != nil {
 		return field, err
 	}
@@ -97,7 +100,7 @@ func checkNamedNodes(candidates []candidate) error {
 	for i := range candidates {
 		s := &candidates[i].settings
 		for key := range s.Cluster.PerNode {
-			if s.Spec().ConfiguresNodes() && (largest[key] == nil || s.Cluster.Nodes > largest[key].Nodes) {
+			if s.Spec().ConfiguresHardware() && (largest[key] == nil || s.Cluster.Nodes > largest[key].Nodes) {
 				largest[key] = &s.Cluster
 			}
 		}

@@ -11,10 +11,11 @@ import (
 
 // Spec returns the typed form of the settings. It has no Preload, which depends on the experiment.
 func (s *Settings) Spec() *variant.Spec {
+	d := s.driver()
 	spec := &variant.Spec{
-		Driver:   s.driver(),
+		Driver:   d,
 		Cluster:  s.Cluster,
-		Node:     s.Node.Effective(),
+		Node:     nodeConfigFor(d, s.Node).Effective(),
 		Client:   s.Client,
 		Op:       s.Op,
 		Load:     s.loadConfig(),
@@ -22,7 +23,7 @@ func (s *Settings) Spec() *variant.Spec {
 		Events:   s.Events,
 	}
 	spec.Client.SystemSettings = s.own.byTarget[s.Target]
-	spec.Cluster.Node = *cmp.Or(s.underived, &s.Node)
+	spec.Cluster.Node = nodeConfigFor(d, *cmp.Or(s.underived, &s.Node))
 	if len(s.Cluster.PerNode) > 0 {
 		spec.Cluster.PerNode = map[string]string{}
 	}

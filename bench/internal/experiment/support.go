@@ -7,75 +7,163 @@ import (
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/eventscript"
 	"raftlab/bench/internal/results/param"
+	"raftlab/internal/humanize"
 	"raftlab/internal/printable"
+	"raftlab/internal/xslices"
+	"raftlab/kv/setting"
 )
 
-// UnsupportedError says that a run asks another store for something that only raftkv supports.
+// UnsupportedError says that a run asks a target for something that its [driver.Support] lacks.
 type UnsupportedError struct {
 	// Target is the name of the store.
 	Target string
-	// Request is the flag or the setting, such as link-delay=5ms.
+	// Request is the flag, the setting or the event, such as link-delay=5ms.
 	Request string
+	// Limit is a clause that says what the target can do instead, or what it lacks.
+	Limit string
+	// Topology is that of the request, and Alternatives are those in which the target supports it, if any.
+	Topology     string
+	Alternatives []string
+}
+
+// Problem returns the predicate of a sentence about the target: "does not support op=scan".
+func (e *UnsupportedError) Problem() string {
+	problem := "does not support " + e.Request
+	if len(e.Alternatives) > 0 {
+		problem += " with topology=" + e.Topology
+	}
+	return problem
 }
 
 // Error implements error.
 func (e *UnsupportedError) Error() string {
-	return fmt.Sprintf("target=%s does not support %s: other stores serve only puts and gets, in local processes "+
-		"that raftbench starts, without TLS, events or emulated links and disks, and provide no counters and only "+
-		"CPU profiles; run without it, or measure only raftkv", e.Target, e.Request)
+	if len(e.Alternatives) > 0 {
+		return fmt.Sprintf("target=%s %s; use %s", e.Target, e.Problem(), anyTopologyOf(e.Alternatives))
+	}
+	return fmt.Sprintf("target=%s %s: %s; change that, or measure only raftkv", e.Target, e.Problem(), e.Limit)
+}
+
+// anyTopologyOf returns a text such as "topology=simulated or topology=in-process".
+func anyTopologyOf(topologies []string) string {
+	var flags []string
+	for _, topology := range topologies {
+		flags = append(flags, param.Topology.With(topology).Flag())
+	}
+	return humanize.Alternatives(flags)
 }
 
 // checkSupport returns a *results.UsageError if any variant of a run asks for something that any of its targets
-// does not support. Otherwise the targets would be compared under different conditions.
+// does not support in that variant's topology. Otherwise the targets would be compared under different conditions.
 func (e *Experiment) checkSupport(candidates []candidate) error {
-	var checked []*driver.Driver
+	var checked []string
 	for _, own := range candidates {
-		d := own.spec.Driver
-		if slices.Contains(checked, d) {
+		if slices.Contains(checked, own.settings.Target) {
 			continue
 		}
-		checked = append(checked, d)
+		checked = append(checked, own.settings.Target)
 		for _, c := range candidates {
-			if request := e.unsupportedRequest(c, d.Supports); request != "" {
-				return &results.UsageError{Err: &UnsupportedError{Target: d.Name, Request: request}}
+			if err := e.checkSupportBy(e.targets.Lookup(own.settings.Target), c); err != nil {
+				return &results.UsageError{Err: err}
 			}
 		}
 	}
 	return nil
 }
 
-// unsupportedRequest returns the first flag or setting of a candidate that a target does not support, or "".
-func (e *Experiment) unsupportedRequest(c candidate, supports driver.Support) string {
+// checkSupportBy returns an *UnsupportedError if a target does not support all that a candidate asks for.
+func (e *Experiment) checkSupportBy(d *driver.Driver, c candidate) error {
+	topology := c.spec.Cluster.Topology
+	request, limit := e.unsupportedRequest(c, d.In(topology).Supports)
+	if request == "" {
+		return nil
+	}
+	err := &UnsupportedError{Target: d.Name, Request: request, Limit: limit, Topology: topology}
+	// Another topology may cure this request, or else tell what the target cannot do anywhere.
+	for _, other := range d.Supports.Topologies {
+		if d.In(other) == d { // d is the driver with the least support
+			continue
+		}
+		if request, limit := e.unsupportedRequest(c, d.In(other).Supports); request != "" {
+			return &UnsupportedError{Target: d.Name, Request: request, Limit: limit}
+		}
+		err.Alternatives = append(err.Alternatives, other)
+	}
+	return err
+}
+
+// unsupportedRequest returns the first flag, setting or event of a candidate that a target does not support, with the
+// [UnsupportedError.Limit]. request is "" if there is none.
+func (e *Experiment) unsupportedRequest(c candidate, supports driver.Support) (request, limit string) {
 	s := &c.settings
 	assignment := func(key string) string { return key + "=" + printable.ShellQuote(s.Get(key)) }
+	metric := func() string { return "metric " + results.MetricByKey(e.Metric).FlagValue() }
+	topologies := "it runs only with " + anyTopologyOf(supports.Topologies)
 	lacksTopology := !slices.Contains(supports.Topologies, s.Cluster.Topology)
 	lacksScans := !supports.Scans && c.spec.Load.ScanRatio > 0
+	const onlyPutsAndGets = "it serves only puts and gets"
+
+	// Only a simulation has cores, so they are no condition of another topology.
+	hardware := xslices.Filter(slices.Concat(s.perNodeKeys(), param.Hardware), func(key string) bool {
+		name := setting.NameOf(key)
+		return !supports.Hardware && slices.Contains(param.Hardware, name) && name != param.Cores.Name && s.isOn(name)
+	})
+	perNode := xslices.Filter(s.perNodeKeys(), func(key string) bool { return !appliesTo(supports, setting.NameOf(key)) })
+	events := xslices.Filter(s.Events, func(step eventscript.Step) bool { return !supportsAction(supports, step.Action) })
+
 	switch {
 	case lacksTopology && c.spec.IsExternal():
-		return "--endpoints"
+		return "--endpoints", topologies
 	case lacksTopology:
-		return assignment(param.Topology.Name)
-	case !supports.Hardware && len(s.Cluster.PerNode) > 0:
-		return assignment(s.perNodeKeys()[0])
-	case !supports.Hardware && slices.ContainsFunc(param.Hardware, s.isOn):
-		return assignment(param.Hardware[slices.IndexFunc(param.Hardware, s.isOn)])
+		return assignment(param.Topology.Name), topologies
+	case len(hardware) > 0:
+		return assignment(hardware[0]), "its links and disks cannot be emulated"
+	case len(perNode) > 0:
+		return assignment(perNode[0]), "all its nodes get the same value of that setting"
 	case !supports.RaftkvSettings && s.Cluster.TLS == cluster.TLSOn:
-		return assignment(param.TLS.Name)
-	case !supports.Events && len(s.Events) > 0:
-		return assignment(param.Events.Name)
+		return assignment(param.TLS.Name), "raftbench cannot configure its TLS"
+	case len(events) > 0:
+		return fmt.Sprintf("the event %q", events[0]), describeActions(supports)
 
 	case lacksScans && s.hasWorkload():
-		return assignment(param.Workload.Name)
+		return assignment(param.Workload.Name), onlyPutsAndGets
 	case lacksScans && s.Op == param.OpScan.Value:
-		return assignment(param.Op.Name)
+		return assignment(param.Op.Name), onlyPutsAndGets
 	case lacksScans:
-		return assignment(param.ScanRatio.Name)
+		return assignment(param.ScanRatio.Name), onlyPutsAndGets
 
 	case !supports.Status && e.Measure.ProfileKind != results.ProfileCPU:
-		return results.ProfileKindKey + "=" + e.Measure.ProfileKind
+		return results.ProfileKindKey + "=" + e.Measure.ProfileKind, "it provides only CPU profiles"
 	case !supports.Status && e.Metric == results.MetricFsyncs:
-		return "metric " + results.MetricByKey(e.Metric).FlagValue()
+		return metric(), "it provides no counters"
+	case !slices.Contains(supports.Topologies, cluster.MultiProcess) && e.Metric == results.MetricPeakMemory:
+		return metric(), "its nodes have no processes of their own"
 	}
-	return ""
+	return "", ""
+}
+
+// supportsAction reports whether a trial can inject an event into a target.
+func supportsAction(supports driver.Support, a eventscript.Action) bool {
+	switch {
+	case a.AddsNode(), a.MovesLeadership():
+		return supports.Events && supports.Membership
+	case a.SuspendsProcess():
+		return supports.Events && supports.Suspension
+	}
+	return supports.Events
+}
+
+// describeActions returns a clause that lists the events which a target supports.
+func describeActions(supports driver.Support) string {
+	var names []string
+	for _, a := range eventscript.Actions() {
+		if supportsAction(supports, a) {
+			names = append(names, string(a))
+		}
+	}
+	if len(names) == 0 {
+		return "it supports no events"
+	}
+	return "its events are " + humanize.List(names)
 }

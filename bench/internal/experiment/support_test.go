@@ -32,12 +32,12 @@ func TestOtherStoresRejectWhatOnlyRaftkvSupports(t *testing.T) {
 		{flags: []string{"workload=ycsb-e"}, file: "fixed: {workload: ycsb-e}", want: "workload=ycsb-e"},
 		{flags: []string{"endpoints"}, file: "fixed: {topology: external}", want: "--endpoints"},
 		{flags: []string{"link-delay=0s,5ms"}, file: "vary: {link-delay: [0s, 5ms]}", want: "link-delay=5ms"},
-		{flags: []string{"events=kill 1 at 0s"}, file: "fixed: {events: kill 1 at 0s}", want: "events='kill 1 at 0s'"},
+		{flags: []string{"events=kill 1 at 0s"}, file: "fixed: {events: kill 1 at 0s}", want: `the event "kill 1 at 0s"`},
 		{file: "fixed: {op: mixed, scan-ratio: 0.1}", want: "scan-ratio=0.1"},
 		{file: "measure: {profile-kind: block}", want: "profile-kind=block"},
 		{file: "metric: fsyncs/op", want: "metric fsyncs/op"},
 	} {
-		want := "target=mystore does not support " + tt.want + ": other stores serve only puts and gets"
+		want := "target=mystore does not support " + tt.want + ": "
 		e := parse(t, "name: x\n"+tt.file)
 		require.NoError(t, e.Set("target", "mystore"))
 		_, err := Expand(e)

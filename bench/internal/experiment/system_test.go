@@ -63,7 +63,7 @@ func TestExpandWithSystems(t *testing.T) {
 		{
 			source:  mystore,
 			set:     "read=stale",
-			wantErr: `read=stale applies only to raftkv; "show --fields" lists the settings of target=mystore`,
+			wantErr: `read=stale applies only to raftkv; "show mystore --fields" lists the settings of target=mystore`,
 		},
 		{
 			source:  base,
@@ -182,7 +182,7 @@ func TestRegisterSystemErrors(t *testing.T) {
 			want:   "the name must consist of lowercase letters, digits and dashes, and start with a letter",
 		},
 		{system: target.System{Name: "mystore"}, want: "a target with this name already exists"},
-		{system: target.System{Name: "other"}, want: "System.Start and System.Connect must not be nil"},
+		{system: target.System{Name: "other"}, want: "a System needs StartNode, or both Start and Connect"},
 		{
 			system: target.System{Name: "other", Start: stubStart, Connect: stubConnect, Settings: storeSettings{}},
 			want:   "System.Settings must be a pointer to a struct, not experiment.storeSettings",

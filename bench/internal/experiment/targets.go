@@ -6,14 +6,60 @@ import (
 	"slices"
 	"strings"
 
+	"raftlab/bench/cluster"
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/driver/builtin"
 	"raftlab/bench/internal/results/param"
+	"raftlab/internal/xslices"
+	"raftlab/kv/node"
 	"raftlab/kv/setting"
 )
 
 // commonSettings are the settings of the cluster, the nodes and the clients that apply to every store.
 var commonSettings = []string{param.Nodes.Name, param.Storage.Name, param.Topology.Name, param.Conns.Name}
+
+// hardwareSettings are the settings that apply to every store with [driver.Support.Hardware].
+var hardwareSettings = append(slices.Clone(param.Hardware), param.TCPBuffer.Name)
+
+// targetSettingsOfCluster are those settings of the cluster that, like all of the nodes and the clients, only some
+// targets have.
+var targetSettingsOfCluster = []string{param.TLS.Name, param.ServerBin.Name, param.ClientDelay.Name}
+
+// appliesTo reports whether a target has one of the settings of raftkv's cluster, nodes or clients. It does not if
+// it only declares one of the same name.
+func appliesTo(supports driver.Support, name string) bool {
+	return supports.RaftkvSettings || slices.Contains(commonSettings, name) ||
+		supports.Hardware && slices.Contains(hardwareSettings, name)
+}
+
+// nodeConfigFor returns cfg with the default of each setting that does not apply to a target. Such a setting may be
+// meant for raftkv in the same run, or share its name with one of the target's own.
+func nodeConfigFor(d *driver.Driver, cfg node.Config) node.Config {
+	if d == nil || d.Supports.RaftkvSettings {
+		return cfg
+	}
+	applicable := node.DefaultConfig()
+	for _, field := range setting.List(&cfg) {
+		if appliesTo(d.Supports, field.Name) {
+			_ = applicable.Set(field.Name, field.String()) // every setting can parse what it prints
+		}
+	}
+	return applicable
+}
+
+// defaultTopology returns multi-process, unless a target lacks it and all of them can be simulated.
+func (e *Experiment) defaultTopology() string {
+	allRunIn := func(topology string) bool {
+		return xslices.All(e.requestedValues(), func(values map[string]string) bool {
+			d := e.targets.Lookup(values[param.Target.Name]) // nil for the default target, which runs anywhere
+			return d == nil || slices.Contains(d.Supports.Topologies, topology)
+		})
+	}
+	if !allRunIn(cluster.MultiProcess) && allRunIn(cluster.Simulated) {
+		return cluster.Simulated
+	}
+	return cluster.MultiProcess
+}
 
 // NewRegistry returns a registry with raftkv, to which other stores can be added.
 func NewRegistry() *driver.Registry {
@@ -23,7 +69,8 @@ func NewRegistry() *driver.Registry {
 	for _, field := range slices.Concat(setting.List(&s), setting.List(&s.Load)) {
 		reserved = append(reserved, field.Name)
 	}
-	return driver.NewRegistry(slices.Concat(reserved, commonSettings, conditionSettings), builtin.Raftkv())
+	reserved = slices.Concat(reserved, commonSettings, hardwareSettings, conditionSettings)
+	return driver.NewRegistry(reserved, builtin.Raftkv())
 }
 
 // withTargets fills in the allowed values and the help text of the target setting. It returns other
@@ -38,7 +85,8 @@ func withTargets(field setting.Setting, targets *driver.Registry) setting.Settin
 		descriptions = append(descriptions, d.Name+": "+d.Usage)
 	}
 	field.Usage += ". " + strings.Join(descriptions, "; ") +
-		`. Use "show NAME --fields" to list the settings of another store`
+		`. Use "show NAME --fields" to list the settings of another store, whose default topology is simulated ` +
+		"if it has no processes"
 	return field
 }
 

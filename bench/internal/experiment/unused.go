@@ -54,7 +54,7 @@ func (m *Matrix) checkUsed(candidates []candidate, key, value string) error {
 	s := &candidates[0].settings
 	switch {
 	case isMistake && s.isRaftkvOnly(key):
-		return results.Usagef(`%s%s=%s applies only to raftkv; "show --fields" lists the settings of target=%s`,
+		return results.Usagef(`%s%s=%s applies only to raftkv; "show %s --fields" lists the settings of target=%[4]s`,
 			origin, key, value, s.Target)
 	case isMistake:
 		return results.Usagef("%s%s=%s has no effect without %s%s",

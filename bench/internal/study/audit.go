@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"raftlab/bench/internal/experiment"
-	"raftlab/bench/internal/experiment/variant"
 	"raftlab/bench/internal/lab/fault"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/warning"
@@ -35,7 +34,8 @@ func auditReads(m *experiment.Matrix) warning.List {
 		own := v.Spec()
 		baseline := baselineVariant.Spec()
 		bothRead := own.Load.Reads() && baseline.Load.Reads()
-		comparesStores := own.Driver.Name != baseline.Driver.Name && hasKnownConsistency(own) && hasKnownConsistency(baseline)
+		areKnown := own.HasKnownConsistency() && baseline.HasKnownConsistency()
+		comparesStores := own.Driver.Name != baseline.Driver.Name && areKnown
 		if !bothRead || !comparesStores || own.Client.Read == baseline.Client.Read {
 			continue
 		}
@@ -43,11 +43,6 @@ func auditReads(m *experiment.Matrix) warning.List {
 			"baseline", baseline.Driver.Name, "baseline_read", baseline.Client.Read))
 	}
 	return warnings
-}
-
-// hasKnownConsistency reports whether the read setting describes the gets of a variant's target.
-func hasKnownConsistency(s *variant.Spec) bool {
-	return s.Driver.Consistency != nil || s.Driver.Supports.RaftkvSettings
 }
 
 // auditEvents returns a warning for each script after which acknowledged writes cannot be read back.

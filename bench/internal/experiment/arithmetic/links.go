@@ -70,10 +70,11 @@ func NICPerFollower(s *variant.Spec) setting.Rate {
 	return s.Cluster.NodeConfig(cluster.FirstLeader).NICBandwidth / setting.Rate(max(1, s.Cluster.Nodes-1))
 }
 
-// ReadsAskQuorum reports whether a read has to wait for other nodes.
+// ReadsAskQuorum reports whether a read is known to wait for other nodes.
 func ReadsAskQuorum(s *variant.Spec) bool {
 	read := s.Client.Read
-	return s.Cluster.Nodes > 1 && (read == param.ReadLinearizable.Value || read == param.ReadFollower.Value)
+	isLinearizable := read == param.ReadLinearizable.Value || read == param.ReadFollower.Value
+	return s.Cluster.Nodes > 1 && s.HasKnownConsistency() && isLinearizable
 }
 
 // readServers returns the IDs of the nodes to which the clients send reads. There is at least one, and all of them

@@ -107,7 +107,7 @@ func largestValueFlag(cfg *load.Config) string {
 
 // nodesReason checks the settings of the nodes and of their links, if raftbench applies them.
 func nodesReason(s *variant.Spec) string {
-	if reason := shortTimeoutReason(s); reason != "" || !s.ConfiguresNodes() {
+	if reason := shortTimeoutReason(s); reason != "" || !s.ConfiguresHardware() {
 		return reason
 	}
 	if err := s.Cluster.ValidatePerNode(); err != nil {

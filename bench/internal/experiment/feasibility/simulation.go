@@ -55,6 +55,9 @@ func unlimitedLoopReason(s *variant.Spec) string {
 	}
 
 	switch onlyReads := !s.Load.Writes(); {
+	case onlyReads && !s.HasKnownConsistency():
+		return "a target without System.Consistency may serve reads from one node alone, and a closed loop of those" +
+			unlimited + "a rate, client-delay or nic-bandwidth" + onServers
 	case onlyReads && !arithmetic.ReadsAskQuorum(s):
 		return "a closed loop of reads that one node serves alone" + unlimited +
 			"a rate, client-delay or nic-bandwidth" + onServers

@@ -26,6 +26,9 @@ type Spec struct {
 	// unset ones from its own settings and its own build. Its PerNode names only nodes that the cluster has.
 	Cluster cluster.Config
 	// Node is Cluster.Node with the derived values. It does not reflect Cluster.PerNode.
+	//
+	// For another store, both have raftkv's defaults, except for the storage and the hardware. They may stand in for
+	// a typical Raft node in a timeout of the lab, but no result may rest on them; see [Spec.ConfiguresNodes].
 	Node node.Config
 	// Client configures the clients. It lacks what only running servers can tell, such as their endpoints.
 	Client driver.Options
@@ -74,6 +77,22 @@ func (s *Spec) IsExternal() bool { return s.Cluster.Topology == cluster.External
 
 // ConfiguresNodes reports whether raftbench starts the servers with raftkv's settings, so that Node describes them.
 func (s *Spec) ConfiguresNodes() bool { return !s.IsExternal() && s.Driver.Supports.RaftkvSettings }
+
+// ConfiguresHardware reports whether raftbench starts the servers with the links and the disks that Cluster describes.
+func (s *Spec) ConfiguresHardware() bool { return !s.IsExternal() && s.Driver.Supports.Hardware }
+
+// HasKnownConsistency reports whether Client.Read describes the gets of the target.
+func (s *Spec) HasKnownConsistency() bool {
+	return s.Driver.Consistency != nil || s.Driver.Supports.RaftkvSettings
+}
+
+// RealTimeTopology returns the topology to suggest in place of a simulation.
+func (s *Spec) RealTimeTopology() string {
+	if s.Driver.Supports.Hosted { // as processes, it would lose its hardware and its events
+		return cluster.InProcess
+	}
+	return cluster.MultiProcess
+}
 
 // StartsServer reports whether raftbench starts raftkv binaries.
 func (s *Spec) StartsServer() bool {
