@@ -11,12 +11,15 @@ import (
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/experiment/arithmetic"
 	"raftlab/bench/internal/experiment/variant"
+	"raftlab/bench/internal/testsupport/toystore"
 )
 
 // specOf returns the defaults with settings such as "a=1 b=2".
 func specOf(t *testing.T, settings string) *variant.Spec {
 	t.Helper()
-	s := experiment.DefaultSettings(experiment.NewRegistry())
+	targets := experiment.NewRegistry()
+	require.NoError(t, targets.AddSystem(toystore.System()))
+	s := experiment.DefaultSettings(targets)
 	for field := range strings.FieldsSeq(settings) {
 		key, value, _ := strings.Cut(field, "=")
 		require.NoError(t, s.Set(key, value))

@@ -41,8 +41,11 @@ func (m *model) ceilings() []results.Ceiling {
 		}
 		all = m.quorumLimits(followers)
 	}
-	all = slices.Concat(all, m.interfaceLimits(followers), m.clientLimits())
+	return lowestOfEachSetting(slices.Concat(all, m.interfaceLimits(followers), m.clientLimits()))
+}
 
+// lowestOfEachSetting keeps one ceiling of each setting, beginning with the lowest of all. It modifies its argument.
+func lowestOfEachSetting(all limits) []results.Ceiling {
 	slices.SortStableFunc(all, func(a, b results.Ceiling) int { return cmp.Compare(a.OpsPerS, b.OpsPerS) })
 	seen := map[string]bool{}
 	return slices.DeleteFunc(all, func(c results.Ceiling) bool {

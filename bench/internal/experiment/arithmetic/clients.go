@@ -9,17 +9,21 @@ import (
 
 // clientLimits returns the ceiling of the number of clients. By Little's law, that is their number divided by the
 // time from one operation of a client to its next.
-func (m *model) clientLimits() (l limits) {
+func (m *model) clientLimits() limits {
+	return m.clientLimitsFor(m.minLatency(), slices.Concat(m.readTurns(), m.writeTurns())...)
+}
+
+// clientLimitsFor is like clientLimits, given the steps of an operation that waits for no other, which may be nil, and
+// any further lower bounds on its time.
+func (m *model) clientLimitsFor(alone steps, bounds ...steps) (l limits) {
 	cfg := &m.Load
-	alone := m.minLatency()
 	if cfg.MaxClients > 0 || alone == nil {
 		return nil
 	}
 	if cfg.Rate == 0 {
 		alone = append(alone, once(param.ThinkTime.Name, cfg.ThinkTime.Seconds()))
 	}
-	bounds := slices.Concat([]steps{alone}, m.readTurns(), m.writeTurns())
-	cycle := nthLowest(bounds, 1, func(s steps) float64 { return -s.total() })
+	cycle := nthLowest(append([]steps{alone}, bounds...), 1, func(s steps) float64 { return -s.total() })
 	l.add(param.Clients.Name, float64(cfg.Clients)/cycle.total(),
 		fmt.Sprintf("an operation takes at least %s (%v)", formatTime(cycle.total()), cycle))
 	return l

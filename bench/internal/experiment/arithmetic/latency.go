@@ -50,17 +50,23 @@ func (s steps) estimate() results.Estimate {
 
 // minLatency returns the mean time of the operations if none waits for another, or nil if no formula gives it.
 func (m *model) minLatency() steps {
+	if m.writes > 0 && m.paces() {
+		return nil
+	}
+	return m.meanOf(m.writeLatency(), m.readLatency())
+}
+
+// meanOf returns the mean time of the operations, given that of a write and that of a read.
+func (m *model) meanOf(write, read steps) steps {
 	switch {
 	case m.writes == 0:
-		return m.readLatency()
-	case m.paces():
-		return nil
+		return read
 	case m.reads == 0:
-		return m.writeLatency()
+		return write
 	}
 	return steps{
-		{name: "write", seconds: m.writeLatency().total(), times: m.writes},
-		{name: "read", seconds: m.readLatency().total(), times: m.reads},
+		{name: "write", seconds: write.total(), times: m.writes},
+		{name: "read", seconds: read.total(), times: m.reads},
 	}
 }
 
@@ -91,16 +97,12 @@ func (m *model) writeLatency() steps {
 	var acks []steps
 	for i := range m.followers {
 		f := &m.followers[i]
-		roundTrips := once("round trip", m.luckyRoundTrip(f))
+		roundTrips := 1.0
 		if m.isUnary() { // one for each fragment
 			perRPC, _ := m.perUnaryRPC(f)
-			roundTrips.times = max(1, 1/perRPC)
+			roundTrips = max(1, 1/perRPC)
 		}
-		acks = append(acks, steps{
-			roundTrips,
-			once("transfer", m.sendTime(f, m.write)),
-			once("fsync", m.luckyFsync(f)+transfer(m.write, f.DiskBandwidth)),
-		})
+		acks = append(acks, m.untilAck(f, roundTrips))
 	}
 	if m.appliesEarly() {
 		return append(path, nthLowest(append(acks, own), m.quorum+1, steps.total)...)
@@ -113,6 +115,15 @@ func (m *model) writeLatency() steps {
 		return append(path, own...)
 	}
 	return append(path, ack...)
+}
+
+// untilAck returns the steps until a follower has acknowledged a write, which takes a number of round trips.
+func (m *model) untilAck(f *member, roundTrips float64) steps {
+	return steps{
+		{name: "round trip", seconds: m.luckyRoundTrip(f), times: roundTrips},
+		once("transfer", m.sendTime(f, m.write)),
+		once("fsync", m.luckyFsync(f)+transfer(m.write, f.DiskBandwidth)),
+	}
 }
 
 // linger returns the least time for which a write waits for others on average.

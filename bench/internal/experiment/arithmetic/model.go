@@ -17,14 +17,18 @@ import (
 	"raftlab/kv/setting"
 )
 
-// Of returns all that follows from the settings of a variant, or nothing if raftbench does not configure its nodes.
-// It takes the same time for a store of any size.
+// Of returns all that follows from the settings of a variant, or nothing if raftbench does not configure its hardware.
+// For another store than raftkv, that is only what holds for any implementation of Raft. Of takes the same time for a
+// store of any size.
 //
 // A ceiling is an upper bound on the long-run throughput of the cluster as it is before any event. Only emulated
 // hardware has one. If a formula does not apply to the variant, its figure is left out.
 func Of(s *variant.Spec) results.Arithmetic {
-	if !s.ConfiguresNodes() {
+	switch {
+	case !s.ConfiguresHardware():
 		return results.Arithmetic{}
+	case !s.ConfiguresNodes():
+		return ofAnyRaft(s)
 	}
 	m := newModel(s)
 	a := results.Arithmetic{Ceilings: m.ceilings(), MinLatency: m.minLatency().estimate()}
