@@ -189,7 +189,6 @@ func TestExplainRarelyRecommendsWhatCannotHelp(t *testing.T) {
 func TestExplainRejects(t *testing.T) {
 	const otherTopology = "--explain implies topology=simulated, so it cannot use "
 	const realTime = "; --explain implies topology=simulated, so replace it with --topology multi-process"
-	registerMapStore(t, nil)
 	for _, tt := range []struct{ args, want string }{
 		{args: "--metric memory", want: "metric memory requires topology=multi-process" + realTime},
 		{args: "--gogc 200 --cores 4", want: realTime},
@@ -207,8 +206,6 @@ func TestExplainRejects(t *testing.T) {
 		{args: experimentFile(t, "name: mine"), want: "not the experiment"},
 		{args: "--max-regression 2%", want: "--max-regression has no effect with --explain"},
 		{args: "--repetitions 3", want: "--repetitions 3 is too few for --explain"},
-		{args: "--target map", want: "cannot use target=map"},
-		{args: "--preset " + presetFile(t, "target: map"), want: "cannot use target=map"},
 	} {
 		code, stdout, stderr := raftbench(testutil.Context(t), strings.Fields("run --explain "+tt.args)...)
 		assert.Equal(t, exitUsage, code, tt.args)

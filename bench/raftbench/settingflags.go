@@ -1,6 +1,7 @@
 package raftbench
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -127,4 +128,17 @@ func (f *runFlags) addSettingFlags(cmd *cobra.Command, groups ...cli.FlagGroup) 
 	}
 	bySubject := cli.GroupBySubject(remaining, cli.FullHelp)
 	cli.GroupFlags(cmd, slices.Concat(groups, []cli.FlagGroup{others}, bySubject)...)
+	cmd.SetFlagErrorFunc(f.flagError)
+}
+
+// flagError says how to give a setting of another store, which has no flag. It leaves other errors to the root.
+func (f *runFlags) flagError(cmd *cobra.Command, err error) error {
+	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok && unknown.GetSpecifiedShortnames() == "" {
+		name := unknown.GetSpecifiedName()
+		if _, err := new(experiment.DefaultSettings(f.targets)).Lookup(name); err == nil && !setting.IsPerNode(name) {
+			return cli.Usagef("%s is a setting of another store, so it has no flag; use --set %[1]s=VALUE or --vary %[1]s=A,B",
+				name)
+		}
+	}
+	return cmd.Root().FlagErrorFunc()(cmd, err)
 }

@@ -3,6 +3,7 @@ package experiment
 import (
 	"cmp"
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -12,6 +13,7 @@ import (
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/option"
 	"raftlab/bench/internal/results/param"
+	"raftlab/internal/xslices"
 	"raftlab/kv/setting"
 	"raftlab/transport"
 )
@@ -61,9 +63,8 @@ func Combine(changes []Change) Change {
 	return all
 }
 
-// Changes returns what might improve the first variant, which must be of raftkv, given the counters of one of its
-// trials. They follow from the declarations of the settings. Only the one with [setting.RoleGuarantee] gives up
-// anything. Some may be infeasible.
+// Changes returns what might improve the first variant, given the counters of one of its trials. They follow from the
+// declarations of the settings. Only the one with [setting.RoleGuarantee] gives up anything. Some may be infeasible.
 func (m *Matrix) Changes(counters map[string]uint64) []Change {
 	v := &m.Variants[0]
 	options := results.OptionsOf(m.experiment.Presets)
@@ -86,7 +87,7 @@ func (m *Matrix) Changes(counters map[string]uint64) []Change {
 			SavesOnlyCPU: s.SavesOnlyCPU, HasEvidence: isSpecific && hasCounted(s, counters),
 		})
 	}
-	for _, s := range raftkvSettings() {
+	for _, s := range v.declarations() {
 		switch {
 		case s.Name == param.DiskDelayP99.Name:
 		case s.Name == param.DiskDelay.Name: // a faster disk keeps the shape of its distribution
@@ -107,7 +108,7 @@ func (m *Matrix) Changes(counters map[string]uint64) []Change {
 				}
 			}
 		// A trial has no counters if it has failed, or if a node has exited.
-		case hasCounted(s, counters), len(counters) == 0 && len(s.Limit) > 0:
+		case hasCounted(s, counters), len(s.Evidence) == 0, len(counters) == 0 && len(s.Limit) > 0:
 			// A shorter linger restricts less, but a shorter timeout more, so no wait is combined with others.
 			add(s.Role, v.relaxedOption(options, s.Name, limitFactor), !s.IsDuration())
 			if !s.SavesOnlyCPU { // a lower limit can shorten a queue, but it cannot save work
@@ -122,11 +123,64 @@ func (m *Matrix) Changes(counters map[string]uint64) []Change {
 	return changes
 }
 
+// declarations returns the settings of the variant's target that may have a change.
+func (v *Variant) declarations() []setting.Setting {
+	own := v.ownSettings()
+	for i := range own {
+		s := &own[i]
+		s.Evidence, s.Limit = nil, nil // its nodes have no counters, so any of them may matter
+		if s.GoType().Kind() == reflect.Bool {
+			s.Values = []string{"false", "true"}
+		}
+	}
+	return append(own, xslices.Filter(raftkvSettings(), func(s setting.Setting) bool {
+		return appliesTo(v.spec.Driver.Supports, s.Name)
+	})...)
+}
+
+// ownSettings returns the settings that the variant's target declares itself, in a new slice.
+func (v *Variant) ownSettings() []setting.Setting {
+	if v.spec.Client.SystemSettings == nil {
+		return nil
+	}
+	return setting.List(v.spec.Client.SystemSettings)
+}
+
+// skipSettingsWithoutRole lists the settings that [Matrix.Changes] leaves out because their role is unknown. Any of
+// them might gain its speed by giving up durability.
+func (m *Matrix) skipSettingsWithoutRole() {
+	v := &m.Variants[0]
+	values := map[string]string{}
+	for _, s := range v.ownSettings() {
+		if s.Role == "" && v.Uses(s.Name) {
+			values[s.Name] = s.String()
+		}
+	}
+	if len(values) > 0 {
+		m.skip(values, `--explain tries other values only for a setting with the tag role:"tuning"`)
+	}
+}
+
+// OwnSources returns the value of [results.ExperimentInfo.OwnSources].
+func (m *Matrix) OwnSources() map[string]string {
+	if m.experiment.Kind != results.RunExplanation {
+		return nil
+	}
+	sources := map[string]string{}
+	for _, s := range m.Variants[0].ownSettings() {
+		if names := s.SourceNames(); len(names) > 0 {
+			sources[s.Name] = names[0]
+		}
+	}
+	return sources
+}
+
 // Reversals returns a change for each flag that tunes the first variant, which restores the value of the presets,
 // or else the default. Users can make these changes whatever their software is, because they have made the opposite.
 func (m *Matrix) Reversals() []Change {
 	e, v := m.experiment, &m.Variants[0]
 	defaults := DefaultSettings(e.targets)
+	defaults.Target = v.settings.Target // it may have its own setting of the same name
 	options := results.OptionsOf(e.Presets)
 	var changes []Change
 	for _, f := range e.bySetting(e.Fixed) {
@@ -248,7 +302,7 @@ func (v *Variant) withStrategy(name, value string) Fields {
 			fields = append(fields, Field{Key: key, Value: value})
 		}
 	}
-	if name == param.Chunking.Name && len(fields) > 0 {
+	if name == param.Chunking.Name && v.spec.ConfiguresNodes() && len(fields) > 0 {
 		size := setting.Size(transport.LookupChunking(value).SuggestedChunkSize)
 		if size > 0 && size < v.spec.Node.ChunkSize {
 			fields = append(fields, Field{Key: param.ChunkSize.Name, Value: size.String()})
@@ -260,9 +314,10 @@ func (v *Variant) withStrategy(name, value string) Fields {
 // mayExercise reports whether the load could tell the strategy in fields from the variant's. Counters at
 // zero do not rule that out, because batching=none, for example, never counts a batch.
 func (v *Variant) mayExercise(s setting.Setting, fields Fields, counters map[string]uint64) bool {
-	switch evidence := results.EvidenceOf(s.Evidence[0]); {
-	case hasCounted(s, counters):
+	if len(s.Evidence) == 0 || hasCounted(s, counters) {
 		return true
+	}
+	switch evidence := results.EvidenceOf(s.Evidence[0]); {
 	case evidence.IsRequired, evidence.NeedsWrites && !v.spec.Load.Writes():
 		return false
 	case s.Evidence[0] == results.CounterCompressionSaved:

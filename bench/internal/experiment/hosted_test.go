@@ -1,6 +1,7 @@
 package experiment
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -8,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/results"
 	"raftlab/bench/target"
 	"raftlab/kv/node"
 )
@@ -125,4 +127,29 @@ func TestSupportDependsOnTheTopology(t *testing.T) {
 	assert.NotContains(t, processes.Config, "disk-delay")
 	assert.NotContains(t, simulated.Config, "conns")
 	assert.Equal(t, "1ms", simulated.Config["disk-delay"])
+}
+
+func TestChangesOfAHostedTarget(t *testing.T) {
+	registerHosted(t)
+	e := parse(t, "name: x\nfixed: {target: library, cores: 0, link-delay: 2ms, clients: 4}")
+	e.Kind = results.RunExplanation
+	require.NoError(t, e.Set("chunking", "sliced"))
+	m := mustExpand(t, e)
+
+	changes := m.Changes(map[string]uint64{"tcp_buffer_reached": 1})
+	var got []string
+	for _, c := range changes {
+		got = append(got, fmt.Sprint(c.Role, " ", c.Fields[0].Key, "=", c.Fields[0].Value))
+	}
+	assert.Equal(t, []string{
+		"tuning batch=16", "tuning batch=2", "tuning window=8", "tuning pre-vote=true", "tuning chunking=whole",
+		"hardware link-delay=1ms", "tuning tcp-buffer=16MiB", "tuning tcp-buffer=1MiB", "load clients=8",
+	}, got)
+	_, ids := m.WithChanges(changes)
+	assert.NotContains(t, ids, "", "all of them are feasible")
+
+	assert.Equal(t, []Change{{Fields: Fields{{Key: "chunking", Value: "whole"}}, Role: "tuning"}}, m.Reversals())
+	assert.Equal(t, map[string]string{"batch": "MaxBatch", "pre-vote": "PreVote"}, m.OwnSources())
+	require.Len(t, m.Skipped, 1)
+	assert.Equal(t, map[string]string{"fast": "false"}, m.Skipped[0].Params, "it has no role")
 }

@@ -24,6 +24,9 @@ type ExperimentInfo struct {
 	// effect. Any load may exercise a setting that it does not list. An axis that names nodes, such as
 	// chunk-size@1, has an entry of its own.
 	Evidence map[string][]string `json:"evidence,omitempty"`
+	// OwnSources maps the settings that the target of an explanation declares itself to the options of its library that
+	// they control, such as pre-vote to PreVote.
+	OwnSources map[string]string `json:"own_sources,omitempty"`
 	// Explanation is set if the variants were generated to find what would help the baseline.
 	Explanation *Explanation `json:"explanation,omitempty"`
 	// Interleaved reports that the clusters of a repetition were running at the same time, and that

@@ -1,6 +1,7 @@
 package results
 
 import (
+	"cmp"
 	"reflect"
 	"slices"
 
@@ -91,10 +92,19 @@ func (r *Run) AvoidsElections(v *Variant) bool {
 
 // LabelOfChange names a change of the run's baseline as the user's software would; see [option.List.Label].
 func (r *Run) LabelOfChange(change param.Key) string {
-	return OptionsOf(r.Presets).Label(change, r.Variants[0].Config)
+	return OptionsOf(r.Presets).Label(r.withOwnSources(change), r.Variants[0].Config)
 }
 
 // InstructionFor is like [Run.LabelOfChange] for [option.List.Instruction].
 func (r *Run) InstructionFor(change param.Key) string {
-	return OptionsOf(r.Presets).Instruction(change, r.Variants[0].Config)
+	return OptionsOf(r.Presets).Instruction(r.withOwnSources(change), r.Variants[0].Config)
+}
+
+// withOwnSources returns a copy of a change whose notes have the [ExperimentInfo.OwnSources].
+func (r *Run) withOwnSources(change param.Key) param.Key {
+	change = slices.Clone(change)
+	for i, f := range change {
+		change[i].Note = cmp.Or(r.Experiment.OwnSources[f.Name], f.Note)
+	}
+	return change
 }

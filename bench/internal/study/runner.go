@@ -61,6 +61,7 @@ func NewRun(e *experiment.Experiment, m *experiment.Matrix) *results.Run {
 			BuiltIn:       m.BuiltIn(),
 			GuaranteeAxes: m.GuaranteeAxes(),
 			Evidence:      m.Evidence(),
+			OwnSources:    m.OwnSources(),
 			Metric:        e.Metric,
 		},
 		Design:  m.Design,

@@ -1,6 +1,7 @@
 package resolve
 
 import (
+	"errors"
 	"slices"
 	"strings"
 
@@ -40,7 +41,9 @@ func (r *resolver) checkNeedsRealTime() error {
 		_, _, err := Request(load, r.targets)
 		return err
 	}
-	if err := errorWith(cluster.Simulated); err != nil && errorWith(cluster.MultiProcess) == nil {
+	err := errorWith(cluster.Simulated)
+	_, isUnsupported := errors.AsType[*experiment.UnsupportedError](err) // applyExplain says so in fewer words
+	if err != nil && !isUnsupported && errorWith(cluster.MultiProcess) == nil {
 		return results.Usagef("%v; --explain implies topology=simulated, so replace it with --topology multi-process", err)
 	}
 	return nil
@@ -107,7 +110,8 @@ func (r *resolver) checkSimulated(e *experiment.Experiment, m *experiment.Matrix
 	if flag == "" {
 		return nil
 	}
-	return results.Usagef("%s has no effect with topology=simulated; take profiles with topology=multi-process", flag)
+	return results.Usagef("%s has no effect with topology=simulated; take profiles with topology=%s",
+		flag, m.Variants[0].Spec().RealTimeTopology())
 }
 
 // checkEndpoints checks that each endpoint is host:port. It rejects endpoints that contain credentials,

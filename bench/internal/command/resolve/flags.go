@@ -45,7 +45,7 @@ func (r *resolver) applySettings(e *experiment.Experiment) error {
 	}
 
 	if r.Explain {
-		return applyExplain(e)
+		return r.applyExplain(e)
 	}
 	if len(r.Endpoints) > 0 {
 		return e.SetExternal()
@@ -54,14 +54,21 @@ func (r *resolver) applySettings(e *experiment.Experiment) error {
 }
 
 // applyExplain makes an experiment simulated, unless the user has asked for something else.
-func applyExplain(e *experiment.Experiment) error {
-	for _, f := range []experiment.Field{
-		{Key: "topology", Value: cluster.Simulated},
-		{Key: "target", Value: param.TargetRaftkv.Value},
-	} {
-		if given := e.Explicit()[f.Key]; given != "" && given != f.Value {
-			return results.Usagef("--explain implies %s=%s, so it cannot use %[1]s=%[3]s; remove one of the two",
-				f.Key, f.Value, given)
+func (r *resolver) applyExplain(e *experiment.Experiment) error {
+	given := e.Explicit()
+	if topology := given[param.Topology.Name]; topology != "" && topology != cluster.Simulated {
+		return results.Usagef("--explain implies topology=%s, so it cannot use topology=%s; remove one of the two",
+			cluster.Simulated, topology)
+	}
+	if d := r.targets.Lookup(given[param.Target.Name]); d != nil {
+		i := slices.IndexFunc(e.Presets, func(p results.Preset) bool { return len(p.Options) > 0 })
+		switch {
+		case !slices.Contains(d.Supports.Topologies, cluster.Simulated):
+			return results.Usagef("--explain implies topology=%s, so it cannot use target=%s, which has no StartNode; "+
+				"remove one of the two", cluster.Simulated, d.Name)
+		case i >= 0 && !d.Supports.RaftkvSettings:
+			return results.Usagef("--explain cannot try the options of --preset %s on target=%s, because they stand for "+
+				"settings of raftkv; remove one of the two", e.Presets[i].Name, d.Name)
 		}
 	}
 	e.Kind = results.RunExplanation

@@ -78,6 +78,8 @@ func (l List) steps(change param.Key, config map[string]string) []step {
 	for _, f := range change {
 		changed[f.Name] = f.Value
 	}
+	target := config[param.Target.Name]
+	isRaftkv := len(l) == 0 && (target == "" || target == param.TargetRaftkv.Value) // another store may reuse its names
 	var steps []step
 	var named []string
 	for _, f := range change {
@@ -86,7 +88,7 @@ func (l List) steps(change param.Key, config map[string]string) []step {
 		switch source := param.MapsTo(f.Name); {
 		case reliesOnSplitting(f, changed):
 			steps = append(steps, step{label: f.Flag()})
-		case len(l) == 0 && source != "":
+		case isRaftkv && source != "":
 			steps = append(steps, step{label: annotate(f, source)})
 		case o.Name == "":
 			steps = append(steps, step{label: f.Flag(), place: o.Place, note: o.Note})

@@ -13,7 +13,9 @@ import (
 	"strings"
 
 	"raftlab/bench/internal/results/option"
+	"raftlab/bench/internal/results/param"
 	"raftlab/internal/printable"
+	"raftlab/kv/setting"
 )
 
 // Request is one run as the user has asked for it. It omits --out, because every run needs a new directory.
@@ -141,10 +143,11 @@ func (r Request) Without(keys ...string) Request {
 	return r
 }
 
-// WithSetting returns the request with a fixed value for a setting of raftkv or the load.
+// WithSetting returns the request with a fixed value for a setting. Those of other stores have no flags.
 func (r Request) WithSetting(key, value string) Request {
 	r = r.Without(key)
-	r.Settings = append(r.Settings, Setting{Key: key, Values: []string{value}, HasFlag: true})
+	hasFlag := param.IsSetting(setting.NameOf(key))
+	r.Settings = append(r.Settings, Setting{Key: key, Values: []string{value}, HasFlag: hasFlag})
 	return r
 }
 

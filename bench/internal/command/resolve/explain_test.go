@@ -1,0 +1,32 @@
+package resolve
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/results/request"
+	"raftlab/bench/internal/testsupport/toystore"
+)
+
+func TestExplainAcceptsAHostedTarget(t *testing.T) {
+	targets := experiment.NewRegistry()
+	require.NoError(t, targets.AddSystem(toystore.System()))
+	explainWith := func(preset string) (*experiment.Matrix, error) {
+		p, err := experiment.LoadPreset(preset, targets)
+		require.NoError(t, err)
+		req := request.Request{Explain: true, Presets: []request.Preset{p.Preset}}
+		_, m, err := Request(req.WithSetting("target", "toy"), targets)
+		return m, err
+	}
+
+	m, err := explainWith("three-regions")
+	require.NoError(t, err)
+	assert.Equal(t, "toy", m.Variants[0].Target())
+	assert.True(t, m.Variants[0].IsSimulated())
+
+	_, err = explainWith("etcd-raft")
+	assert.ErrorContains(t, err, "cannot try the options of --preset etcd-raft on target=toy")
+}
