@@ -44,12 +44,16 @@ func (b hostedBackend) Start(ctx context.Context, cfg StartConfig) (*Servers, er
 }
 
 func (b hostedBackend) NewClient(cfg ClientConfig) (Client, error) {
-	if cfg.Direct == nil {
-		return nil, errors.New("target " + b.system.Name + " can be loaded only from the process of its nodes")
+	switch {
+	case cfg.Direct == nil:
+		return nil, errors.New("hosted nodes can be loaded only from their own process")
+	case cfg.ReadMode == client.ReadStale:
+		return nil, errors.New(`System.Consistency is "stale", but with System.StartNode, all gets go to the leader; ` +
+			`return "lease" if it responds without asking its followers`)
 	}
 	system := *b.system
 	system.Connect = func(context.Context, target.Connection) (target.Client, error) { return cfg.Direct, nil }
-	return newSystemClient(&system, target.Connection{}, cfg.ReadMode == client.ReadStale), nil
+	return newSystemClient(&system, target.Connection{}, false), nil
 }
 
 // hostedNodes holds the nodes of one cluster.

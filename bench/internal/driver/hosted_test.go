@@ -251,3 +251,10 @@ func TestSupportDependsOnTheTopology(t *testing.T) {
 		assert.Equal(t, isHosted, supports.Hardware, topology)
 	}
 }
+
+func TestHostedNodesServeNoStaleGets(t *testing.T) {
+	_, err := FromSystem(toystore.System()).NewClient(Options{
+		Endpoints: []string{"127.1.0.1:7000"}, Direct: new(directClient), Read: "stale",
+	})
+	assert.ErrorContains(t, err, "all gets go to the leader")
+}
