@@ -40,7 +40,7 @@ var hostedSimulator = simulator
 var childTargets = experiment.NewRegistry()
 
 func init() {
-	hostedSimulator.Name = "hosted-trial"
+	hostedSimulator.Name, hostedSimulator.NeedsMain = "hosted-trial", true
 	simulator.Serve()
 }
 

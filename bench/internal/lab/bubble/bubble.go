@@ -17,6 +17,7 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
+	"testing"
 	"time"
 
 	"raftlab/internal/subprocess"
@@ -36,6 +37,9 @@ const (
 )
 
 var (
+	// ErrNotServed means that a child has not called [Program.Serve].
+	ErrNotServed = errors.New("the process of the trial did not reach raftbench.Main; " +
+		"a test must call raftbench.ServeTrial with its systems at the start of TestMain")
 	// ErrClockStopped means that a child has exceeded [Program.MaxStandstill].
 	ErrClockStopped = errors.New("the simulated clock stood still, " +
 		"as it does while a goroutine waits for a mutex or never stops computing")
@@ -50,6 +54,9 @@ var (
 type Program[Request, Message any] struct {
 	// Name tells the programs of an executable apart.
 	Name string
+	// NeedsMain says that Serve is called by the executable's main function or TestMain, instead of by an init
+	// function. The child then gets the arguments and the environment of the parent.
+	NeedsMain bool
 	// Main runs in the bubble, whose clock starts at the real time. ctx is canceled by an interrupt.
 	// The child exits when Main returns.
 	Main func(ctx context.Context, request Request, host *Host[Message])
@@ -86,7 +93,7 @@ func (p *Program[Request, Message]) Run(
 	}
 	ctx, kill := context.WithCancel(ctx)
 	defer kill()
-	c, err := startChild(ctx, p.Name)
+	c, err := startChild(ctx, p.Name, p.NeedsMain)
 	if err != nil {
 		return fmt.Errorf("start the process of the simulation: %w", err)
 	}
@@ -100,6 +107,10 @@ func (p *Program[Request, Message]) Run(
 		}
 	}()
 
+	if _, err := c.messages.Read(make([]byte, 1)); err != nil { // Serve begins with an empty line
+		_ = c.wait() // the exit code belongs to main
+		return &ExitError{Output: c.output.Bytes(), err: ErrNotServed}
+	}
 	for decoder := json.NewDecoder(c.messages); ; {
 		var m Message
 		switch err := decoder.Decode(&m); {
@@ -122,7 +133,10 @@ type child struct {
 	output   bytes.Buffer
 }
 
-func startChild(ctx context.Context, program string) (*child, error) {
+func startChild(ctx context.Context, program string, needsMain bool) (*child, error) {
+	if os.Getenv(programVariable) != "" {
+		return nil, ErrNotServed
+	}
 	path, err := executable()
 	if err != nil {
 		return nil, err
@@ -135,8 +149,12 @@ func startChild(ctx context.Context, program string) (*child, error) {
 
 	c := &child{cmd: exec.CommandContext(ctx, path), messages: messages} //nolint:gosec // it is this program
 	c.cmd.Args[0] = os.Args[0]
+	env := subprocess.MinimalEnv()
+	if needsMain {
+		c.cmd.Args, env = mainArgs(), os.Environ()
+	}
 	// Few goroutines are runnable at the same instant, so further threads would mostly wake each other.
-	c.cmd.Env = append(subprocess.MinimalEnv(), programVariable+"="+program, "GOMAXPROCS=1")
+	c.cmd.Env = append(env, programVariable+"="+program, "GOMAXPROCS=1")
 	c.cmd.SysProcAttr = subprocess.Attributes()
 	c.cmd.ExtraFiles = []*os.File{childEnd}
 	c.cmd.Stdout = &c.output
@@ -148,6 +166,14 @@ func startChild(ctx context.Context, program string) (*child, error) {
 		return nil, errors.Join(err, messages.Close())
 	}
 	return c, nil
+}
+
+// mainArgs returns the arguments with which a child takes the same path through main as this process has.
+func mainArgs() []string {
+	if testing.Testing() { // a child whose TestMain does not serve it must not run the tests again
+		return []string{os.Args[0], "-test.run=^$"}
+	}
+	return os.Args
 }
 
 // executable returns a path to this program. On Linux, it leads to the same build even if the user

@@ -3,6 +3,7 @@ package bubble
 import (
 	"context"
 	"encoding/json"
+	"flag"
 	"io"
 	"os"
 	"runtime/pprof"
@@ -47,12 +48,14 @@ func (p *Program[Request, Message]) Serve() {
 	if os.Getenv(programVariable) != p.Name {
 		return
 	}
+	messages := os.NewFile(messageFD, "messages")
+	_, _ = messages.WriteString("\n") // if the parent is gone, so is the request
 	var request Request
 	if err := json.NewDecoder(os.Stdin).Decode(&request); err != nil {
 		panic(err)
 	}
 	h := &Host[Message]{
-		messages: json.NewEncoder(os.NewFile(messageFD, "messages")),
+		messages: json.NewEncoder(messages),
 		calls:    make(chan func()),
 		returns:  make(chan struct{}),
 	}
@@ -71,6 +74,7 @@ func (p *Program[Request, Message]) Serve() {
 
 // runInBubble calls fn in a bubble, which only a test can create. It does not return.
 func runInBubble(fn func()) {
+	_ = flag.CommandLine.Parse(nil) // or package testing would parse the arguments of main
 	test := func(t *testing.T) { synctest.Test(t, func(*testing.T) { fn() }) }
 	matchAll := func(_, _ string) (bool, error) { return true, nil }
 	testing.Main(matchAll, []testing.InternalTest{{Name: "Bubble", F: test}}, nil, nil)
