@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"raftlab/bench/internal/lab/bubble"
+	"raftlab/bench/internal/lab/child"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/findings"
@@ -45,7 +45,7 @@ func (p *preparedRun) explain(ctx context.Context, progress *progressPrinter) (*
 			return run, p.config.Dir.Err()
 		}
 	}
-	lacksMemory := p.memoryErr != nil || errors.Is(err, bubble.ErrOutOfMemory)
+	lacksMemory := p.memoryErr != nil || errors.Is(err, child.ErrOutOfMemory)
 	if lacksMemory && run.HasFindings() && p.config.Dir.Err() == nil {
 		err = study.Exitf(exitInconclusive, "%w", err)
 	}

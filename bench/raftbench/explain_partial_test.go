@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/experiment"
-	"raftlab/bench/internal/lab/bubble"
+	"raftlab/bench/internal/lab/child"
 	"raftlab/bench/internal/report/page"
 	"raftlab/internal/testutil"
 )
@@ -120,7 +120,7 @@ func TestExplainReportsSimulationThatRunsOutOfMemory(t *testing.T) {
 	require.NoError(t, err)
 
 	run, err := p.explain(t.Context(), progress)
-	require.ErrorIs(t, err, bubble.ErrOutOfMemory)
+	require.ErrorIs(t, err, child.ErrOutOfMemory)
 	assert.Equal(t, exitInconclusive, exitCode(t.Context(), err))
 	assert.True(t, run.HasFindings())
 	assert.Contains(t, readRun(t, p.config.Dir.Path).Experiment.Explanation.Unfinished, "ran out of memory")

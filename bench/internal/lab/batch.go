@@ -108,7 +108,7 @@ type KeyProgress struct {
 	Action string
 	// Done and Total are numbers of keys.
 	Done, Total int
-	// Elapsed is the real time since the action started, or since the simulation did.
+	// Elapsed is the real time since the action started, or since the child process did.
 	Elapsed time.Duration
 }
 

@@ -18,10 +18,10 @@
 // an uninterrupted window, such as one with an open loop, injected faults or simulated hardware,
 // is a batch of its own; see window.go.
 //
-// # Virtual time
+// # Child processes
 //
-// A trial with topology=simulated runs the same code in a child process, in the virtual time of package
-// bubble; see simulation.go.
+// A trial with topology=simulated runs the same code in a child process, in virtual time. So does a trial of hosted
+// nodes, under either clock; see childtrial.go and package child.
 //
 // # Validity
 //

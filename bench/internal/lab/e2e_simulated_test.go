@@ -256,7 +256,7 @@ func TestRunEndsWithTheStacksOfABrokenSimulation(t *testing.T) {
 	_, _, err := tryExecute(t, `
 fixed: {topology: simulated, rate: 100}
 measure: {duration: 1h, repetitions: 1}`, func(o *options) {
-		path = filepath.Join(o.Dir.Path, "logs", "stacks.txt")
+		path = filepath.Join(o.Dir.Path, "logs", "v01-r1.log")
 		quit := sync.OnceFunc(func() {
 			processes, err := procfs.AllProcs()
 			assert.NoError(t, err)
@@ -268,7 +268,7 @@ measure: {duration: 1h, repetitions: 1}`, func(o *options) {
 		})
 		o.show = func(*study.Progress) { quit() }
 	})
-	require.ErrorContains(t, err, "the stacks are in "+path)
+	require.ErrorContains(t, err, "(SIGQUIT: quit); see "+path)
 	stacks, err := os.ReadFile(path)
 	require.NoError(t, err)
 	assert.Contains(t, string(stacks), "measureWhole")

@@ -150,6 +150,7 @@ const generatorEnv = "RAFTLAB_TEST_GENERATOR"
 const generatorToken = "token of the test"
 
 func TestMain(m *testing.M) {
+	lab.ServeTrial(hostedTargets())
 	if addr := os.Getenv(generatorEnv); addr != "" {
 		lis, err := new(net.ListenConfig).Listen(context.Background(), "tcp", addr)
 		if err == nil {

@@ -48,10 +48,11 @@ type Lab struct {
 	dependsOnMachine  bool // in any trial so far
 	shortSliceBatches int  // so far
 
-	simulations    map[simulationKey]*simulation
-	maxSimulations int             // that run at once
-	simulationNews chan struct{}   // one of them has reported an activity or has ended
-	inRealTime     func(fn func()) // calls fn where the clock advances while it computes
+	children       map[trialKey]*childTrial
+	maxSimulations int               // that run at once
+	childNews      chan struct{}     // one of them has reported an activity or has ended
+	inRealTime     func(fn func())   // calls fn where the clock advances while it computes
+	noteInLog      func(text string) // adds a line to the output of a child
 }
 
 // New returns a lab for the planner's experiment. If that uses an external store, New tells the user
@@ -72,10 +73,11 @@ func New(cfg Config, planner *Planner, run *results.Run, notify func(message str
 
 		pairedLengths: map[pairing]lengths{},
 
-		simulations:    map[simulationKey]*simulation{},
+		children:       map[trialKey]*childTrial{},
 		maxSimulations: planner.MaxSimulations(runtime.GOMAXPROCS(0)),
-		simulationNews: make(chan struct{}, 1),
+		childNews:      make(chan struct{}, 1),
 		inRealTime:     func(fn func()) { fn() },
+		noteInLog:      func(string) {},
 	}
 	if len(cfg.Endpoints) > 0 {
 		l.notes.warn(warning.ExternalCluster.New())
@@ -95,7 +97,7 @@ func New(cfg Config, planner *Planner, run *results.Run, notify func(message str
 // Close deletes the run's keys from an external store even if ctx is done, and records how
 // busy the machine was. It discards the simulated trials that it has begun early.
 func (l *Lab) Close(ctx context.Context) {
-	l.discardSimulations()
+	l.discardChildren()
 	l.notes.warn(l.store.CleanUp(ctx)...)
 	if l.config.Pods == nil && l.dependsOnMachine {
 		auditMachine(l.notes, l.cpuAtStart, len(l.config.Endpoints) > 0)
@@ -110,8 +112,8 @@ func (l *Lab) Close(ctx context.Context) {
 // ctx.Err(). The exception is an [Interruptible] trial.
 func (l *Lab) Measure(ctx context.Context, b Batch) ([]results.Trial, error) {
 	measure := l.measureReal
-	if b.Jobs[0].Variant.Spec().IsSimulated() {
-		measure = l.measureSimulated
+	if runsInChild(b.Jobs[0].Variant.Spec()) {
+		measure = l.measureInChild
 	}
 	trials, err := measure(ctx, &b)
 	for i := range trials {
@@ -122,9 +124,9 @@ func (l *Lab) Measure(ctx context.Context, b Batch) ([]results.Trial, error) {
 	return trials, cmp.Or(err, l.failures.checkAll())
 }
 
-// measureReal measures a batch in real time, with the machine to itself.
+// measureReal measures a batch in this process, with the machine to itself.
 func (l *Lab) measureReal(ctx context.Context, b *Batch) ([]results.Trial, error) {
-	l.discardSimulations()
+	l.discardChildren()
 	defer configureRuntime(b.Jobs)()
 	if len(b.Jobs) == 1 {
 		return l.measureWhole(ctx, b)
@@ -153,6 +155,7 @@ func (l *Lab) open(ctx context.Context, t *trial) error {
 		l.failures.starts = 0
 		return nil
 	}
+	l.noteInLog(noteStopping)
 	err = errors.Join(err, t.close())
 	switch fatal := t.fatal(err); {
 	case fatal != nil:
@@ -179,6 +182,7 @@ func (l *Lab) start(ctx context.Context, t *trial) error {
 	if t.bed, t.startErr = testbed.Start(ctx, &l.config.Site, spec); t.startErr != nil {
 		return fmt.Errorf("target %s: %w", s.Driver.Name, t.startErr)
 	}
+	l.noteInLog(noteStarted)
 	l.notes.describeServers(t.job.Variant, t.spec, t.bed)
 	if err := l.notes.recordDefaults(ctx, t.variant, t.spec, t.bed); err != nil {
 		return err
@@ -206,6 +210,7 @@ func (l *Lab) provideData(ctx context.Context, t *trial) error {
 // returned, if any. It returns an error only if the run must stop, and the trial then has no result.
 func (l *Lab) finish(ctx context.Context, t *trial, measureErr error) error {
 	t.saveRecording(ctx)
+	l.noteInLog(noteStopping)
 	err := errors.Join(measureErr, t.close())
 	switch fatal := cmp.Or(ctx.Err(), t.fatal(err)); {
 	case fatal != nil:

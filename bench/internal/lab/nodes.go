@@ -122,9 +122,7 @@ func transferTime(s *variant.Spec) time.Duration {
 // keepOutput saves the end of each server's output if the trial is failed or invalid, and quotes
 // the line that most likely says why. Further calls do nothing.
 func (t *trial) keepOutput() {
-	r := &t.result
-	isBroken := r.Outcome == results.OutcomeFailed || r.Outcome == results.OutcomeInvalid
-	if !isBroken || r.Logs != nil {
+	if !t.isBroken() || t.result.Logs != nil {
 		return
 	}
 	var output map[uint64]string
@@ -136,17 +134,30 @@ func (t *trial) keepOutput() {
 	}
 
 	for _, id := range slices.Sorted(maps.Keys(output)) {
-		name := fmt.Sprintf("logs/%s-%s.log", r.FilePrefix(), testbed.NodeName(id))
-		err := t.config.Dir.CreateFile(name, func(w io.Writer) error {
-			_, err := io.WriteString(w, output[id])
-			return err
-		})
-		if err != nil {
-			t.notes.warn(warning.OutputNotSaved.New("error", err))
-			return
-		}
-		r.Logs = append(r.Logs, name)
+		t.saveLog("-"+testbed.NodeName(id), output[id])
 	}
+}
+
+func (t *trial) isBroken() bool {
+	return t.result.Outcome == results.OutcomeFailed || t.result.Outcome == results.OutcomeInvalid
+}
+
+// saveLog saves the output of a process unless it is empty, and lists it in the trial. suffix tells the trial's
+// processes apart.
+func (t *trial) saveLog(suffix, output string) {
+	if output == "" {
+		return
+	}
+	name := fmt.Sprintf("logs/%s%s.log", t.result.FilePrefix(), suffix)
+	err := t.config.Dir.CreateFile(name, func(w io.Writer) error {
+		_, err := io.WriteString(w, output)
+		return err
+	})
+	if err != nil {
+		t.notes.warn(warning.OutputNotSaved.New("error", err))
+		return
+	}
+	t.result.Logs = append(t.result.Logs, name)
 }
 
 // addQuote appends a quote to the trial's problem, and to that with which later trials will fail.

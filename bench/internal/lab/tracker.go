@@ -54,11 +54,11 @@ func (t *tracker) observe(iv load.Interval) {
 }
 
 // pulse returns the trial's progress, with its throughput since the previous call.
-func (t *tracker) pulse() simulatorMessage {
+func (t *tracker) pulse() childMessage {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.countedAt.IsZero() { // the servers are starting
-		return simulatorMessage{Interim: &Interim{}}
+		return childMessage{Interim: &Interim{}}
 	}
 	now := time.Now()
 	if hasEnded := !t.loadEnd.IsZero() && now.After(t.loadEnd); !hasEnded && now.After(t.countedAt) {
@@ -68,7 +68,7 @@ func (t *tracker) pulse() simulatorMessage {
 		t.countedAt = now
 	}
 
-	m := simulatorMessage{Interim: &Interim{Throughput: t.throughput}}
+	m := childMessage{Interim: &Interim{Throughput: t.throughput}}
 	if t.loadStart.IsZero() {
 		m.Keys = &KeyProgress{Action: actionLoading, Done: int(t.keys.Load()), Total: t.totalKeys}
 	} else {

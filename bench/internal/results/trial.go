@@ -84,7 +84,7 @@ type Trial struct {
 	// Hlog is the name of the HdrHistogram log, relative to the run directory.
 	Hlog string `json:"hlog,omitempty"`
 	// Logs lists the files that hold the end of each server's output, relative to the run directory.
-	// Only a failed or invalid trial has them.
+	// Only a failed or invalid trial has them, unless its nodes are hosted. Those share one file.
 	Logs []string `json:"logs,omitempty"`
 
 	LoadResult     // from the load generator

@@ -96,7 +96,7 @@ func expandWith(t *testing.T, name string, settings ...string) (*experiment.Expe
 // The user learns of a problem when it first occurs, and only then.
 func TestProblemIsReportedAtOnce(t *testing.T) {
 	for outcome, want := range map[results.Outcome][]string{
-		results.OutcomeLate:    nil,
+		results.OutcomeLate:    {"the logs of the servers are in logs"},
 		results.OutcomeInvalid: {"clients=1, repetition 1 is invalid: no leader; see logs/ in the run directory"},
 		results.OutcomeFailed:  {"clients=1, repetition 1 failed: no leader; see logs/ in the run directory"},
 	} {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"raftlab/bench/internal/experiment"
@@ -217,7 +218,11 @@ func (r *Runner) record(trials []results.Trial) {
 		return
 	}
 	for i := range trials {
-		r.notifyOfProblem(&trials[i])
+		if t := &trials[i]; t.Outcome == results.OutcomeFailed || t.Outcome == results.OutcomeInvalid {
+			r.notifyOfProblem(t)
+		} else {
+			r.notifyOfLogs(t)
+		}
 		r.Run.Trials = append(r.Run.Trials, trials[i])
 	}
 	r.Run.TrialsCompleted = len(r.Run.Trials)
@@ -228,25 +233,30 @@ func (r *Runner) record(trials []results.Trial) {
 // store is broken need not wait for the report.
 func (r *Runner) notifyOfProblem(t *results.Trial) {
 	verbs := map[results.Outcome]string{results.OutcomeFailed: "failed", results.OutcomeInvalid: "is invalid"}
-	verb, ok := verbs[t.Outcome]
 	isAlike := func(other results.Trial) bool { return other.Variant == t.Variant && other.Outcome == t.Outcome }
-	if !ok || t.Kind != results.TrialMeasured || slices.ContainsFunc(r.Run.Trials, isAlike) {
+	if t.Kind != results.TrialMeasured || slices.ContainsFunc(r.Run.Trials, isAlike) {
 		return
 	}
 	if t.Limit != nil && slices.Contains(r.Experiment.Subject, "chunking") { // it is what the experiment asks
 		return
 	}
 	if r.Experiment.IsPlain() && r.Run.Experiment.Repetitions == 1 { // the result follows at once, with the reason
-		if len(t.Logs) > 0 {
-			r.observer.Notify("the logs of the servers are in " + filepath.Join(r.path, filepath.Dir(t.Logs[0])))
-		}
+		r.notifyOfLogs(t)
 		return
 	}
-	notice := fmt.Sprintf("%s %s: %s", r.Run.TrialName(t), verb, t.Problem)
-	if len(t.Logs) > 0 {
+	notice := fmt.Sprintf("%s %s: %s", r.Run.TrialName(t), verbs[t.Outcome], t.Problem)
+	if len(t.Logs) > 0 && !strings.Contains(t.Problem, t.Logs[0]) {
 		notice += "; see " + filepath.Dir(t.Logs[0]) + "/ in the run directory"
 	}
 	r.observer.Notify(notice)
+}
+
+// notifyOfLogs says where the logs are, if the trial is the first of the run that has any.
+func (r *Runner) notifyOfLogs(t *results.Trial) {
+	hasLogs := func(t results.Trial) bool { return len(t.Logs) > 0 }
+	if hasLogs(*t) && !slices.ContainsFunc(r.Run.Trials, hasLogs) {
+		r.observer.Notify("the logs of the servers are in " + filepath.Join(r.path, filepath.Dir(t.Logs[0])))
+	}
 }
 
 // expect records which batches the schedule still intends to measure.

@@ -6,11 +6,9 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"unicode"
-)
 
-// maxQuoteLength limits the line of a server that a report quotes, in characters.
-const maxQuoteLength = 400
+	"raftlab/internal/printable"
+)
 
 var (
 	// complaintPattern matches the log levels and words with which servers report trouble.
@@ -58,6 +56,12 @@ func (b *Testbed) QuoteOutput() string {
 	return quote(b.Output(), b.startOutput)
 }
 
+// anyNode takes the place of a node ID for the output of a process that runs all nodes.
+const anyNode = 0
+
+// QuoteSharedOutput is like [Testbed.QuoteOutput], for what the nodes have printed in one process.
+func QuoteSharedOutput(output string) string { return quote(map[uint64]string{anyNode: output}, nil) }
+
 // message is a line that a node has printed once or more, apart from its numbers.
 type message struct {
 	node        uint64
@@ -90,22 +94,15 @@ func quote(output, startOutput map[uint64]string) string {
 	}
 
 	const minRepetitions = 3
+	subject := fmt.Sprint("node ", best.node)
+	if best.node == anyNode {
+		subject = "a node"
+	}
 	switch {
 	case !best.isComplaint && best.count < minRepetitions:
 		return ""
 	case best.count == 1:
-		return fmt.Sprintf("node %d logged: %s", best.node, shorten(best.line))
+		return subject + " logged: " + printable.LogLine(best.line)
 	}
-	return fmt.Sprintf("node %d logged repeatedly: %s", best.node, shorten(best.line))
-}
-
-// shorten removes control characters from a line, and its middle if it is too long. The level is at
-// the start of a line, and the cause usually at its end.
-func shorten(line string) string {
-	isSeparator := func(r rune) bool { return unicode.IsSpace(r) || unicode.IsControl(r) }
-	text := []rune(strings.Join(strings.FieldsFunc(line, isSeparator), " "))
-	if len(text) <= maxQuoteLength {
-		return string(text)
-	}
-	return string(text[:maxQuoteLength/3]) + " ... " + string(text[len(text)-2*maxQuoteLength/3:])
+	return subject + " logged repeatedly: " + printable.LogLine(best.line)
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"raftlab/bench/internal/lab"
-	"raftlab/bench/internal/lab/bubble"
+	"raftlab/bench/internal/lab/child"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study"
 	"raftlab/internal/xslices"
@@ -65,7 +65,7 @@ func (s roundSchedule) Run(ctx context.Context) error {
 	for _, b := range s.plan.Batches {
 		v := &b.Jobs[0].Variant.Variant
 		switch err := s.runner.Measure(ctx, b, nil); {
-		case errors.Is(err, bubble.ErrOutOfMemory) && !v.Baseline:
+		case errors.Is(err, child.ErrOutOfMemory) && !v.Baseline:
 			s.skip(v, err)
 		case err != nil:
 			return err

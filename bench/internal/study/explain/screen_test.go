@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/lab"
-	"raftlab/bench/internal/lab/bubble"
+	"raftlab/bench/internal/lab/child"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/explain"
@@ -63,7 +63,7 @@ type smallLab struct {
 
 func (l *smallLab) Measure(ctx context.Context, b lab.Batch) ([]results.Trial, error) {
 	if b.Jobs[0].Variant.Name == l.tooLarge {
-		return nil, fmt.Errorf("%s: %w", l.tooLarge, bubble.ErrOutOfMemory)
+		return nil, fmt.Errorf("%s: %w", l.tooLarge, child.ErrOutOfMemory)
 	}
 	b.Window = 0 // this lab runs in real time
 	return l.Lab.Measure(ctx, b)
@@ -79,7 +79,7 @@ func TestOnlyTheBaselineAndARemedyMustFitIntoMemory(t *testing.T) {
 	}
 	for _, name := range []string{"baseline", "calls=batched"} {
 		_, err := screenWithout(name)
-		require.ErrorIs(t, err, bubble.ErrOutOfMemory, name)
+		require.ErrorIs(t, err, child.ErrOutOfMemory, name)
 	}
 
 	comparison, err := screenWithout("clients=128")
@@ -87,5 +87,5 @@ func TestOnlyTheBaselineAndARemedyMustFitIntoMemory(t *testing.T) {
 	assert.Equal(t, "calls=batched", comparison.Matrix.Variants[1].Name)
 	assert.False(t, comparison.Run.Experiment.Explanation.HasTried("clients"))
 	require.Len(t, comparison.Run.Skipped, 1)
-	assert.Equal(t, "clients=128: the simulation ran out of memory", comparison.Run.Skipped[0].String())
+	assert.Equal(t, "clients=128: the trial ran out of memory", comparison.Run.Skipped[0].String())
 }

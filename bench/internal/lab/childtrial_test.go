@@ -37,7 +37,7 @@ func TestSimulationsShareMemoryOnlyWithThoseThatRun(t *testing.T) {
 		assert.Equal(t, min(3, cores), sharers(0, 3))
 		assert.Equal(t, cores, sharers(0, 20))
 
-		l.simulations[keyOf(Job{Variant: &p.matrix.Variants[0], Repetition: 2}, 0)] = &simulation{}
+		l.children[keyOf(Job{Variant: &p.matrix.Variants[0], Repetition: 2}, 0)] = &childTrial{}
 		assert.Equal(t, min(2, cores), sharers(0, 1), "another trial has begun early")
 		assert.Equal(t, min(3, cores), sharers(0, 3), "it counts once")
 		assert.Equal(t, cores, sharers(1, 20), "with a simulated CPU")
