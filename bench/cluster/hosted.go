@@ -19,6 +19,9 @@ import (
 // hostedPatience is how long the code of a hosted node may take to report its status, or to stop.
 const hostedPatience = 10 * time.Second
 
+// statusProbeTimeout is the time in which nodes without a leader must report their status, or be blamed for that.
+const statusProbeTimeout = 3 * time.Second
+
 // Hosted is the code of a node that [Config.StartHosted] has started.
 // Its methods must be safe for concurrent use, and may block.
 type Hosted interface {
@@ -53,9 +56,23 @@ func (c *Cluster) bootstrapHosted(ctx context.Context) (err error) {
 		return err
 	}
 	if _, err := c.Leader(ctx); err != nil {
-		return fmt.Errorf("no node reported that it leads: %w", ctx.Err())
+		return c.explainNoLeader(ctx)
 	}
 	return nil
+}
+
+// explainNoLeader returns the error for nodes that have had no leader until ctx was done.
+func (c *Cluster) explainNoLeader(ctx context.Context) error {
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		probeCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), statusProbeTimeout)
+		defer cancel()
+		for _, n := range c.nodes {
+			if _, err := n.hosted.status(probeCtx); err != nil {
+				return fmt.Errorf("node %d started, but its Status did not return: %w", n.ID, err)
+			}
+		}
+	}
+	return fmt.Errorf("no node reported that it leads: %w", ctx.Err())
 }
 
 // bootHost boots a host with the hardware that the settings give a node.
@@ -96,6 +113,9 @@ func (c *Cluster) startHosted(ctx context.Context, h *host.Host) (*Node, error) 
 	})
 	if err != nil {
 		h.Kill()
+		if errors.Is(err, ctx.Err()) {
+			err = fmt.Errorf("its StartNode did not return: %w", err)
+		}
 		return nil, fmt.Errorf("node %d did not start: %w", id, err)
 	}
 	hosted := &hostedNode{host: h, code: code, stopped: make(chan struct{})}
