@@ -122,7 +122,8 @@ func (c *Cluster) startHosted(ctx context.Context, h *host.Host) (*Node, error) 
 	return &Node{ID: id, Addr: h.Addr(), PeerAddr: h.Addr(), hosted: hosted, cpu: h.CPU()}, nil
 }
 
-// runOn calls the code of a hosted node, which may never return, and waits for it until ctx is done or the host is killed.
+// runOn calls the code of a hosted node, which may never return, and waits for it until ctx is done or the host is
+// killed.
 func runOn[T any](ctx context.Context, h *host.Host, fn func() (T, error)) (T, error) {
 	var none, result T
 	done := make(chan error, 1)
