@@ -6,7 +6,6 @@ import (
 
 	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/results/param"
 	"raftlab/bench/internal/stats"
 	"raftlab/internal/xslices"
 )
@@ -53,7 +52,7 @@ func (a *Analyzer) isTooSmall(axis string, v *results.Variant) bool {
 func (a *Analyzer) Unexercised(id, twinID string) *answer.Unexercised {
 	v := &a.samples[id].Variant
 	twin := &a.samples[twinID].Variant
-	if !a.samples[id].Worked() || !a.samples[twinID].Worked() || twin.Target() != param.TargetRaftkv.Value {
+	if !a.samples[id].Worked() || !a.samples[twinID].Worked() || !twin.IsRaftkv() && !twin.Hosted {
 		return nil
 	}
 

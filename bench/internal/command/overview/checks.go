@@ -65,7 +65,7 @@ func fullChecks(o *Overview) doc.Section {
 		page.Warnings(warnings(reports, true)),
 		noiseRemedies(o),
 		page.PassedChecks(controlChecks(reports)),
-		page.Glossary(),
+		page.Glossary(reports...),
 		doc.Fold{Title: "Machine and build", Blocks: []doc.Block{machine}},
 	}}
 }

@@ -94,12 +94,18 @@ func storesHeadline(r *report.Report, result *answer.Result) string {
 	baseline := r.Variant(result.Baseline)
 
 	load := "concurrent clients"
-	if clients := baseline.Variant.Field(param.Clients.Name); clients.Value != "" {
+	stated := param.Names("clients", "op", "workload")
+	switch clients := baseline.Variant.Field(param.Clients.Name); clients.Value {
+	case "":
+	case results.AutoClients:
+		load = baseline.Variant.Field(param.Rate.Name).Flag()
+		stated = append(stated, param.Rate.Name)
+	default:
 		load = clients.Label()
 	}
-	rest := param.Select(result.Conditions, r.ConditionAxes()...).Without(param.Names("clients", "op", "workload")...)
+	rest := param.Select(result.Conditions, r.ConditionAxes()...).Without(stated...)
 	load = phrase.Join(", ", load, rest.Flags())
-	if !baseline.Variant.Has(param.CallsBatched) {
+	if !baseline.Variant.Has(param.CallsBatched) && !baseline.Variant.Hosted {
 		load += " and no client-side batching"
 	}
 	metric := results.MetricByKey(result.Metric)

@@ -141,7 +141,7 @@ func fullChecks(r *report.Report) doc.Section {
 		foldedList("Skipped variants", skipped),
 		PassedChecks(describePassedChecks(r)),
 		doc.Fold{Title: "A/A controls and other references", Blocks: doc.Blocks(tables.References(r))},
-		Glossary(),
+		Glossary(r),
 	)
 }
 

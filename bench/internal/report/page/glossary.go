@@ -1,10 +1,23 @@
 package page
 
-import "raftlab/bench/internal/report/doc"
+import (
+	"slices"
 
-// Glossary explains the terms of a page.
-func Glossary() doc.Fold {
-	return doc.Fold{Title: "Glossary", Blocks: []doc.Block{doc.Properties{Layout: doc.Definitions, Items: terms}}}
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/doc"
+	"raftlab/bench/internal/results"
+)
+
+// Glossary explains the terms of a page about some runs.
+func Glossary(reports ...*report.Report) doc.Fold {
+	hasRaftkv := func(r *report.Report) bool {
+		return slices.ContainsFunc(r.Run.MeasuredVariants(), (*results.Variant).IsRaftkv)
+	}
+	items := terms
+	if slices.ContainsFunc(reports, hasRaftkv) {
+		items = slices.Concat(terms, raftkvTerms)
+	}
+	return doc.Fold{Title: "Glossary", Blocks: []doc.Block{doc.Properties{Layout: doc.Definitions, Items: items}}}
 }
 
 var terms = []doc.Property{
@@ -66,25 +79,29 @@ var terms = []doc.Property{
 			"were slower, and “failed” if more than 1% of the operations failed.",
 	},
 	{
-		Name: "stage",
-		Value: "A part of the latency of a write or a get. The stages add up to the mean latency of all requests, " +
-			"or to that of the slowest 1%.",
-	},
-	{
 		Name: "downtime",
 		Value: "The longest time in which requests were waiting or failing and none succeeded, around an event or, " +
 			"without events, in the whole measurement window. Under a mixed load, each operation type has a " +
 			"downtime of its own, and the longest one counts.",
 	},
 	{
-		Name: "join MB/s, join keys/s",
-		Value: "The values and the keys in the leader's store, divided by the time that a node without them took to " +
-			"catch up. “At most” means that the node had not caught up when the measurement window ended.",
-	},
-	{
 		Name: "leader CPU",
 		Value: "The leader's CPU time per operation, which a simulation converts to a standard core. The number " +
 			"of the leader's cores divided by this is an upper bound on throughput.",
+	},
+}
+
+// raftkvTerms are about what the lab measures or sets only in raftkv.
+var raftkvTerms = []doc.Property{
+	{
+		Name: "stage",
+		Value: "A part of the latency of a write or a get. The stages add up to the mean latency of all requests, " +
+			"or to that of the slowest 1%.",
+	},
+	{
+		Name: "join MB/s, join keys/s",
+		Value: "The values and the keys in the leader's store, divided by the time that a node without them took to " +
+			"catch up. “At most” means that the node had not caught up when the measurement window ended.",
 	},
 	{
 		Name:  "election timeout",

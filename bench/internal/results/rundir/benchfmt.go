@@ -48,6 +48,9 @@ func writeBenchfmtHeader(b *strings.Builder, run *results.Run) {
 	for _, p := range run.Presets {
 		fmt.Fprintf(b, "# preset %s\n", p.Summary())
 	}
+	if calls := run.DirectCalls(); calls != "" {
+		fmt.Fprintf(b, "# %s\n", calls)
+	}
 	fmt.Fprintf(b, "goos: %s\ngoarch: %s\npkg: raftlab/bench\n", env.OS, env.Arch)
 	if env.CPU != results.Unavailable {
 		fmt.Fprintf(b, "cpu: %s\n", env.CPU)
