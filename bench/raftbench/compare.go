@@ -3,6 +3,7 @@ package raftbench
 import (
 	"github.com/spf13/cobra"
 
+	"raftlab/bench/internal/analysis/judge"
 	"raftlab/bench/internal/report/diff"
 )
 
@@ -14,7 +15,8 @@ func newCompareCommand() *cobra.Command {
 			"and the metrics that their reports show.\n\n" +
 			"A and B are each the directory of a run or an overview, or its name or ID in ./" + runsRoot + ". " +
 			`"latest" is the most recent one there. The speed of a machine drifts between runs, so this command ` +
-			`cannot tell whether a difference is significant. To find out, measure both variants with "run --vary".`,
+			`gives a verdict only for simulated runs with enough repetitions that did not depend on that speed. ` +
+			`Otherwise, measure both variants with "run --vary".`,
 		Example: `  # Compare the most recent run with the one whose ID is 1f0c.
   raftbench compare 1f0c latest`,
 		Args: cobra.ExactArgs(2),
@@ -30,7 +32,7 @@ func newCompareCommand() *cobra.Command {
 					sides[i].Dir = joint.Dir
 				}
 			}
-			digest, err := diff.Digest(sides[0], sides[1])
+			digest, err := diff.Digest(sides[0], sides[1], judge.Across)
 			if err != nil {
 				return err
 			}

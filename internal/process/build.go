@@ -31,14 +31,7 @@ func CurrentBuild() Build {
 func resolveBuild(commit, dirty string, info *debug.BuildInfo) Build {
 	// If another module imports raftlab, its commit says nothing about this code.
 	if commit == "" && info != nil && info.Main.Path == "raftlab" {
-		for _, s := range info.Settings {
-			switch s.Key {
-			case "vcs.revision":
-				commit = s.Value
-			case "vcs.modified":
-				dirty = s.Value
-			}
-		}
+		commit, dirty = versionControl(info)
 	}
 	return Build{
 		Version: Version,
@@ -46,6 +39,31 @@ func resolveBuild(commit, dirty string, info *debug.BuildInfo) Build {
 		Dirty:   cmp.Or(dirty, "unknown"),
 		Go:      runtime.Version(),
 	}
+}
+
+// MainRevision is like [Build.Revision] for the main module of this program, which may import raftlab. It returns ""
+// if the toolchain has recorded no commit.
+func MainRevision() string {
+	info, ok := debug.ReadBuildInfo()
+	if !ok {
+		return ""
+	}
+	var b Build
+	b.Commit, b.Dirty = versionControl(info)
+	return b.Revision()
+}
+
+// versionControl returns what the toolchain has recorded about the main module, or empty strings.
+func versionControl(info *debug.BuildInfo) (commit, dirty string) {
+	for _, s := range info.Settings {
+		switch s.Key {
+		case "vcs.revision":
+			commit = s.Value
+		case "vcs.modified":
+			dirty = s.Value
+		}
+	}
+	return commit, dirty
 }
 
 // Revision returns the first 12 digits of the commit, with the suffix "-dirty" if the working tree

@@ -25,4 +25,16 @@ type Environment struct {
 	Kernel      string `json:"kernel"`             // kernel release
 	Governor    string `json:"governor"`           // CPU frequency governor
 	Race        bool   `json:"race"`               // whether the race detector was enabled
+
+	// Program is known only if the run has a variant that is [Variant.Hosted].
+	Program Program `json:"program,omitzero"`
+}
+
+// Program identifies the build of a program whose own code is measured. Unless it is raftlab's, the commit of
+// raftlab says nothing about that code.
+type Program struct {
+	// Commit is the abbreviated commit of its main module, with "-dirty" after uncommitted changes, or "".
+	Commit string `json:"commit,omitempty"`
+	// Hash holds the first digits of the SHA-256 of its executable, or is "" if that could not be read.
+	Hash string `json:"hash,omitempty"`
 }

@@ -2,6 +2,9 @@ package generator
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
+	"io"
 	"os"
 	"runtime"
 	"runtime/debug"
@@ -45,6 +48,30 @@ func Environment(build process.Build) results.Environment {
 	}
 	env.MemoryBytes, _ = memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem)() // 0 if unknown
 	return env
+}
+
+// Program identifies the build of this program, whichever its main module is. It reads the whole executable.
+func Program() results.Program {
+	return results.Program{Commit: process.MainRevision(), Hash: hashExecutable()}
+}
+
+// hashExecutable returns the value of [results.Program.Hash].
+func hashExecutable() string {
+	const hashBytes = 6
+	path, err := os.Executable()
+	if err != nil {
+		return ""
+	}
+	file, err := os.Open(path) //nolint:gosec // it is this program
+	if err != nil {
+		return ""
+	}
+	defer func() { _ = file.Close() }()
+	hash := sha256.New()
+	if _, err := io.Copy(hash, file); err != nil {
+		return ""
+	}
+	return hex.EncodeToString(hash.Sum(nil)[:hashBytes])
 }
 
 // readKernelValue returns the content of a file in /proc or /sys, or results.Unavailable.

@@ -1,7 +1,7 @@
 // Package diff compares two recorded runs, which it calls A and B.
 //
-// It states changes without confidence intervals or verdicts. The repetitions of a run show the noise
-// within that run, but not how far the machine has drifted since the other one.
+// The repetitions of a run show the noise within that run, but not how far the machine has drifted since the other
+// one. So only simulated variants that did not depend on the machine get a verdict.
 package diff
 
 import (
@@ -20,8 +20,6 @@ import (
 	"raftlab/internal/printable"
 )
 
-const driftNote = "A machine's speed changes between runs. For a verdict, compare within one run, with --vary."
-
 // labels name the two sides. Every array of two in this package is in this order.
 var labels = [2]string{"A", "B"}
 
@@ -37,7 +35,7 @@ func (s Side) isOverview() bool { return s.Dir != s.Reports[0].Dir }
 
 // Digest returns what has changed from a to b, as a document for the terminal. The error is a
 // *results.UsageError, unless the sides have variants in common and only lack valid trials of them.
-func Digest(a, b Side) (doc.Document, error) {
+func Digest(a, b Side, judge Judge) (doc.Document, error) {
 	sides := [2]Side{a, b}
 	if err := validate(sides); err != nil {
 		return doc.Document{}, err
@@ -67,10 +65,7 @@ func Digest(a, b Side) (doc.Document, error) {
 		}
 	}
 	notes := slices.Concat(caveats(a, 0, pairs), caveats(b, 1, pairs))
-	mayDrift := func(p pair) bool { return slices.ContainsFunc(p.variants[:], variant.dependsOnMachine) }
-	if slices.ContainsFunc(pairs, mayDrift) {
-		notes = append(notes, doc.Paragraph{Text: driftNote})
-	}
+	notes = append(notes, verdicts(pairs, judge), doc.Paragraph{Text: missingVerdicts(pairs)})
 	d.Sections = append(d.Sections, doc.Section{Blocks: notes})
 	if slices.ContainsFunc(pairs, pair.isInRealTime) {
 		d.Sections = append(d.Sections, profilesSection(pairs))

@@ -2,6 +2,7 @@ package diff
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/analysis/judge"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/warning"
@@ -47,7 +49,7 @@ func side(dir string, runs ...*results.Run) Side {
 
 func text(t *testing.T, a, b Side) string {
 	t.Helper()
-	d, err := Digest(a, b)
+	d, err := Digest(a, b, judge.Across)
 	require.NoError(t, err)
 	texttest.CheckNarrow(t, d)
 	return d.Text()
@@ -112,7 +114,7 @@ func TestOtherExperimentsMatchByWorkload(t *testing.T) {
 	assert.Contains(t, text(t, side("b", run), overview), "A has no counterpart for 3 of the 4 variants of B")
 
 	run.Variants[0].Config["value-size"] = "1KiB"
-	_, err := Digest(overview, side("b", run))
+	_, err := Digest(overview, side("b", run), judge.Across)
 	assert.EqualError(t, err, "a and b have no variant in common; the closest two differ in value-size (256 B → 1KiB)")
 }
 
@@ -127,7 +129,7 @@ func TestUnusableValuesHaveNoChange(t *testing.T) {
 	assert.Regexp(t, `at least 1 ms – .* p99 \S+ ms failed – .* CPU/op \S+ ms – – .* allocs/op 240 – –`, got)
 
 	trial.Superseded = true
-	_, err := Digest(a, side("b", run))
+	_, err := Digest(a, side("b", run), judge.Across)
 	assert.EqualError(t, err, "no variant has a result in both runs: b has no valid trial")
 }
 
@@ -206,4 +208,41 @@ func TestBandwidthsInDifferentUnitsAreNoDifference(t *testing.T) {
 	}
 	assert.NotContains(t, text(t, withBandwidth("1Gbit/s"), withBandwidth("125MB/s")), "nic-bandwidth")
 	assert.Contains(t, text(t, withBandwidth("1Gbit/s"), withBandwidth("126MB/s")), "nic-bandwidth")
+}
+
+// buildOf returns a simulated run of a hosted target, as the program with the given hash has recorded it.
+func buildOf(hash string, opsPerS float64, repetitions int, cores string) Side {
+	info := results.ExperimentInfo{Name: "load", Repetitions: repetitions, DurationS: 10}
+	b := runtest.NewBuilder(uint64(len(hash)), info)
+	b.Run.Environment.Dirty = "unknown"
+	b.Run.Environment.Program.Hash = hash
+	v := b.AddMeasured(opsPerS, 1e6)
+	v.Hosted = true
+	maps.Copy(v.Config, map[string]string{"target": "ours", "topology": "simulated", "cores": cores})
+	b.AddTrials()
+	return side(hash, b.Run)
+}
+
+func TestTwoBuildsOfAProgram(t *testing.T) {
+	for name, tt := range map[string]struct {
+		opsPerS     float64
+		repetitions int
+		cores, want string
+	}{
+		"slower":          {opsPerS: 500, repetitions: 4, cores: "0", want: "=> B lowers throughput by"},
+		"equivalent":      {opsPerS: 1000, repetitions: 10, cores: "0", want: "=> The throughput of B is equivalent"},
+		"few repetitions": {opsPerS: 500, repetitions: 3, cores: "0", want: "run both with --repetitions 4."},
+		"limited by CPU":  {opsPerS: 500, repetitions: 4, cores: "2", want: "run both with --topology simulated --cores 0"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			a := buildOf("aa", 1000, tt.repetitions, tt.cores)
+			b := buildOf("bbb", tt.opsPerS, tt.repetitions, tt.cores)
+			got := strings.Join(strings.Fields(text(t, a, b)), " ")
+			assert.Contains(t, got, tt.want)
+			assert.Equal(t, strings.HasPrefix(tt.want, "=>"), strings.Contains(got, "=>"), got)
+			assert.Contains(t, got, "program's SHA-256 aa bbb")
+			assert.NotContains(t, got, "uncommitted")
+			assert.NotContains(t, got, "--vary")
+		})
+	}
 }

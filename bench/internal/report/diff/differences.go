@@ -42,13 +42,17 @@ func (v variant) conditions() []doc.Property {
 	if len(trials) == 1 && v.Worked() && !run.Experiment.Interleaved { // an interrupt may have shortened it
 		duration = trials[0].WindowS
 	}
-	return append([]doc.Property{
+	var program results.Program
+	if v.Variant.Hosted {
+		program = env.Program
+	}
+	return slices.Concat([]doc.Property{
 		{Name: "duration", Value: humanize.Seconds(duration)},
 		{Name: "valid trials", Value: strconv.Itoa(v.Trials)},
 		{Name: "interleaved", Value: strconv.FormatBool(run.Experiment.Interleaved)},
 		{Name: "profiled while measured", Value: strconv.FormatBool(isProfiled)},
 		{Name: "machines", Value: strconv.Itoa(max(1, env.Machines))},
-	}, report.Machine(env)...)
+	}, report.Program(program), report.Machine(env))
 }
 
 // ignoredOptions either do not affect a measurement, or are compared by their effect.
@@ -115,7 +119,10 @@ func differencesSection(pairs []pair) doc.Section {
 	if table.Notes == nil && !slices.ContainsFunc(pairs, func(p pair) bool { return len(p.differences()) > 0 }) {
 		table.Notes = []string{"The recorded settings, options, build and machine are the same."}
 	}
-	isUnidentified := func(v variant) bool { return v.report.Run.Environment.Dirty != "false" }
+	isUnidentified := func(v variant) bool {
+		env := &v.report.Run.Environment
+		return env.Dirty != "false" && (!v.Variant.Hosted || env.Program.Hash == "")
+	}
 	if isUnidentified(pairs[0].variants[0]) && isUnidentified(pairs[0].variants[1]) {
 		table.Notes = append(table.Notes, "The builds may differ in uncommitted changes.")
 	}

@@ -2,6 +2,7 @@ package page
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"raftlab/bench/internal/report"
@@ -10,6 +11,7 @@ import (
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/param"
 	"raftlab/internal/humanize"
+	"raftlab/internal/xslices"
 )
 
 // describeHardware says what ran on how many cores, and what was simulated.
@@ -51,7 +53,9 @@ func environment(r *report.Report) []doc.Property {
 	if given := r.Run.Request; given.Program != "" {
 		run = append(run, doc.Property{Name: "reproduce with", Value: given.WithSeed(r.Run.Seed).String()})
 	}
-	return append(run, report.Machine(r.Run.Environment)...)
+	env := r.Run.Environment
+	program := xslices.Filter(report.Program(env.Program), func(p doc.Property) bool { return p.Value != "" })
+	return slices.Concat(run, program, report.Machine(env))
 }
 
 func simulationOf(reports []*report.Report) *results.Simulation {
