@@ -13,9 +13,7 @@ import (
 	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/command/resolve"
 	"raftlab/bench/internal/experiment"
-	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/results/request"
 	"raftlab/bench/internal/study"
 	"raftlab/internal/testutil"
 )
@@ -191,23 +189,69 @@ func TestBuiltInPresetsHaveNoCaveatsOfTheirOwn(t *testing.T) {
 	}
 }
 
+// recoveryCaveatOf returns the caveat of a run with some flags and events, or the zero value.
+func recoveryCaveatOf(t *testing.T, flags, events string) results.RecoveryCaveat {
+	t.Helper()
+	args := strings.Fields(flags)
+	if events != "" {
+		args = append(args, "--events", events)
+	}
+	e, m, err := resolve.Request(parseRequest(t, args...), experiment.NewRegistry())
+	require.NoError(t, err)
+	caveat, _ := study.NewRun(e, m).RecoveryCaveat()
+	return caveat
+}
+
 func TestRunWithEventsSaysHowTheLibraryRecovers(t *testing.T) {
 	for preset, want := range map[string]string{
 		"etcd": "whole database file", "hashicorp-raft": "backs off", "openraft-0.9": "lease",
 		"etcd-raft": "your application", "ratis": "elections are not imitated",
 	} {
-		for _, events := range []string{"", "join at 100ms"} {
-			req := request.Request{}.WithSetting("topology", "simulated")
-			if events != "" {
-				req = req.WithSetting("events", events)
-			}
-			p, err := experiment.LoadPreset(preset, experiment.NewRegistry())
-			require.NoError(t, err)
-			req.Presets = []request.Preset{p.Preset}
-			e, m, err := resolve.Request(req, experiment.NewRegistry())
-			require.NoError(t, err)
-			line := (&report.Report{Run: study.NewRun(e, m)}).Conditions().Lines()[0]
-			assert.Equal(t, events != "", strings.Contains(line, want), line)
-		}
+		flags := "--topology simulated --preset " + preset
+		assert.Zero(t, recoveryCaveatOf(t, flags, ""))
+		caveat := recoveryCaveatOf(t, flags, "join at 100ms")
+		assert.Contains(t, caveat.Text, "Catch-up and downtime are raftkv's")
+		assert.Contains(t, caveat.String(), want)
+	}
+	conditions := "--topology simulated --preset " + presetFile(t, "link-delay: 1ms")
+	assert.Zero(t, recoveryCaveatOf(t, conditions, "kill leader at 1s"), "it imitates no software")
+}
+
+func TestCommandForTheRealTarget(t *testing.T) {
+	const (
+		events  = "--events 'kill leader at 1s'"
+		program = "bin/raftbench-stores run "
+	)
+	zones := presetFile(t, "link-delay: 1ms")
+	for name, tt := range map[string]struct{ flags, command, remark string }{
+		"load and hardware": {
+			flags: "--preset hashicorp-raft --topology simulated --rate 300 --set disk-delay@3=5ms -d 8s",
+			command: program + "--storage wal --topology simulated --rate 300 --set disk-delay@3=5ms " + events +
+				" --target hashicorp --duration 8s",
+			remark: `itself, run "make build-stores" and then:`,
+		},
+		"real time": {
+			flags:   "--preset etcd-raft --storage memory",
+			command: program + "--storage memory " + events + " --target etcd-raft --topology in-process",
+		},
+		"options and settings of raftkv": {
+			flags:   "--preset hashicorp-raft --topology simulated --vary MaxAppendEntries=8,64 --lanes shared",
+			command: program + "--storage wal --topology simulated " + events + " --target hashicorp",
+			remark:  "with its defaults in place of MaxAppendEntries=8,64 and lanes=shared",
+		},
+		"explanation under another preset": {
+			flags:   "--preset etcd-raft --preset " + zones + " --explain",
+			command: program + "--preset " + zones + " --storage wal " + events + " --target etcd-raft --explain",
+		},
+		"unsupported": {
+			flags:  "--preset etcd-raft --topology simulated --op scan",
+			remark: "runs as target=etcd-raft, which does not support op=scan.",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			caveat := recoveryCaveatOf(t, tt.flags, "kill leader at 1s")
+			assert.Equal(t, tt.command, caveat.Command)
+			assert.Contains(t, caveat.String(), tt.remark)
+		})
 	}
 }

@@ -187,8 +187,9 @@ func (e *Experiment) SetPresets(list Presets) error {
 // Presets returns the presets of the experiment in a new slice, as a run records them.
 func (m *Matrix) Presets() Presets {
 	presets := slices.Clone(m.experiment.Presets)
+	hasEvents := slices.ContainsFunc(m.Measured(), func(v *Variant) bool { return v.IsRaftkv() && v.HasEvents() })
 	for i := range presets {
-		presets[i].HasEvents = m.HasEvents()
+		presets[i].HasEvents = hasEvents
 	}
 	return presets
 }

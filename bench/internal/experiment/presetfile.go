@@ -85,11 +85,17 @@ func parsePresetLines(source []byte, targets *driver.Registry) (request.Preset, 
 // addToPreset adds one key of a file with its value. An error begins with its line.
 func addToPreset(p *request.Preset, key, n *yaml.Node, targets *driver.Registry) (err error) {
 	switch {
-	case key.Value == "options" && p.Options != nil, key.Value == "recovery" && p.Recovery != "":
+	case key.Value == "options" && p.Options != nil, key.Value == "recovery" && p.Recovery != "",
+		key.Value == "real-target" && p.RealTarget != nil:
 		return fmt.Errorf("line %d: give %s only once", key.Line, key.Value)
 	case key.Value == "options":
 		p.Options, err = parseOptions(n, targets)
 		return err
+	case key.Value == "real-target":
+		if p.RealTarget, err = parseRealTarget(n); err != nil {
+			return fmt.Errorf("line %d: %w", key.Line, err)
+		}
+		return nil
 	case key.Value == "recovery":
 		if n.Decode(&p.Recovery) != nil || p.Recovery == "" {
 			return fmt.Errorf("line %d: recovery must be a sentence", key.Line)
@@ -106,6 +112,22 @@ func addToPreset(p *request.Preset, key, n *yaml.Node, targets *driver.Registry)
 	}
 	p.Settings[key.Value] = value
 	return nil
+}
+
+// parseRealTarget parses the value of real-target.
+func parseRealTarget(n *yaml.Node) (*request.RealTarget, error) {
+	var keys map[string]string
+	err := n.Decode(&keys)
+	t := &request.RealTarget{Name: keys["name"], Program: keys["program"], Build: keys["build"]}
+	for key := range keys {
+		if !slices.Contains([]string{"name", "program", "build"}, key) {
+			return nil, fmt.Errorf("real-target has the unknown key %q; its keys are name, program and build", key)
+		}
+	}
+	if err != nil || t.Name == "" || t.Program == "" {
+		return nil, errors.New("real-target must have the form {name: TARGET, program: PATH}")
+	}
+	return t, nil
 }
 
 // presetValue validates the value of one setting, and returns it in canonical form.

@@ -150,6 +150,9 @@ func presetCaveats(r *report.Report) []doc.Block {
 			blocks = append(blocks, doc.Paragraph{Text: "Preset " + p.Name + ": " + caveats, Tone: doc.Soft})
 		}
 	}
+	if caveat := r.RecoveryCaveat(); caveat != nil {
+		blocks = append(blocks, caveat)
+	}
 	return blocks
 }
 

@@ -48,6 +48,7 @@ func (r *resolver) resolve() (*experiment.Experiment, *experiment.Matrix, error)
 		return nil, nil, err
 	}
 
+	r.addRealRuns(e, m)
 	e.Question = Question(e, m)
 	if r.name() == experiment.PlainLoad && !e.IsPlain() {
 		e.Question = cmp.Or(r.comparisonQuestion(m), e.Question)

@@ -39,8 +39,9 @@ grpc-write-buffer: 32KiB
 stream-workers: 0
 
 recovery: >-
-  Recovery is raftkv's, whereas go.etcd.io/raft leaves snapshots and compaction to your application.
+  go.etcd.io/raft has PreVote off by default, and leaves snapshots and compaction to your application.
   If yours keeps the entries that a follower still needs, use log-compaction=deferred.
+real-target: {name: etcd-raft, program: bin/raftbench-stores, build: make build-stores}
 
 # What --explain may recommend: the fields of raft.Config, grpc-go's options, the kernel's buffers, and
 # what your own code decides. HeartbeatTick is missing because raftkv sends a heartbeat on every tick.

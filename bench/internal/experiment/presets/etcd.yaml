@@ -28,8 +28,8 @@ inflight-read-rounds: 1
 failure-detector: timeout
 
 recovery: >-
-  Recovery is raftkv's, whereas etcd's snapshot is its whole database file, with history and free
-  pages, so a real catch-up can take several times as long.
+  etcd's snapshot is its whole database file, with history and free pages, so a real catch-up can
+  take several times as long.
 
 # What --explain may recommend: the flags in embed/config.go, and the kernel's buffers. etcd has no
 # options for its transport.

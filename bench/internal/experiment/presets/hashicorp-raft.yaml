@@ -35,9 +35,9 @@ failure-detector: timeout
 log-compaction: unconditional
 
 recovery: >-
-  Recovery is raftkv's, with hashicorp/raft's worst case of a compaction during every catch-up. The
-  library backs off for up to 10 s after failed appends, holds no election if a disk stalls, and
-  deposes a partitioned leader after LeaderLeaseTimeout.
+  hashicorp/raft compacts its log less often, backs off for up to 10 s after failed appends, holds no
+  election if a disk stalls, and deposes a partitioned leader after LeaderLeaseTimeout.
+real-target: {name: hashicorp, program: bin/raftbench-stores, build: make build-stores}
 
 # What --explain may recommend: the options in config.go and net_transport.go, the kernel's buffers, and
 # what a transport of your own can do. The timeouts are missing because the elections are raftkv's.

@@ -31,8 +31,8 @@ chunk-size: 3MiB
 failure-detector: timeout
 
 recovery: >-
-  Recovery is raftkv's, whereas OpenRaft gives up on an append after one heartbeat interval, and its
-  followers wait out a lease of election_timeout_max before their election timeout begins.
+  OpenRaft gives up on an append after one heartbeat interval, and its followers wait out a lease of
+  election_timeout_max before their election timeout begins.
 
 # What --explain may recommend: the options in config/config.rs, the kernel's buffers, and what your
 # RaftNetwork can do.

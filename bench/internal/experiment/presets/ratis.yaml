@@ -37,9 +37,8 @@ admission-bytes: 64MiB
 failure-detector: timeout
 
 recovery: >-
-  Recovery is raftkv's, whereas Ratis backs off for seconds after failed appends, syncs once for
-  each chunk of a snapshot, and restarts a broken transfer. Its elections are not imitated, and only
-  node 1 leads as Ratis does.
+  Ratis backs off for seconds after failed appends, syncs once for each chunk of a snapshot, and
+  restarts a broken transfer. Its elections are not imitated, and only node 1 leads as Ratis does.
 
 # What --explain may recommend: the keys of those two classes, and the kernel's buffers.
 options:

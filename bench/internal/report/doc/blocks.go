@@ -74,14 +74,15 @@ type Conclusion struct {
 	Conditions []string // empty if it always holds
 	Text       string
 	Remarks    []string // qualify Text, each in a paragraph of its own
+	Command    string   // follows the remarks, in a form that can be pasted
 	Reasons    []string // shown only on a page, on demand
 }
 
 // String returns the conclusion as a single line, without its reasons.
 func (c Conclusion) String() string { return join(": ", c.heading(), c.Statement()) }
 
-// Statement returns the text, followed by the remarks.
-func (c Conclusion) Statement() string { return join(" ", c.Text, join(" ", c.Remarks...)) }
+// Statement returns the text, followed by the remarks and the command.
+func (c Conclusion) Statement() string { return join(" ", c.Text, join(" ", c.Remarks...), c.Command) }
 
 // heading lists the first few conditions, each of which may contain commas.
 func (c Conclusion) heading() string {

@@ -73,7 +73,12 @@ func (m *markdown) block(b Block, level int) {
 		m.add(escapeLine(b.Text))
 	case Conclusions:
 		for _, c := range b {
+			command := c.Command
+			c.Command = ""
 			m.add("> " + escapeLine(c.String()))
+			if command != "" {
+				m.code(printable.Line(command))
+			}
 		}
 	case Note:
 		var items []string

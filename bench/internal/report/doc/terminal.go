@@ -144,6 +144,9 @@ func (t *terminal) block(b Block) {
 			for _, remark := range c.Remarks {
 				t.paragraph(strings.Repeat(" ", len(conclusionMark)), remark)
 			}
+			if c.Command != "" {
+				t.line(t.margin + strings.Repeat(" ", len(conclusionMark)) + printable.Line(c.Command))
+			}
 		}
 	case Note:
 		t.paragraph(terminalMarks[b.Severity], join(" ", b.Label, b.Text))

@@ -70,6 +70,9 @@ func WriteCSVWarnings(w io.Writer, reports []*report.Report) error {
 		for _, p := range r.Run.Presets {
 			text.WriteString(printable.Line(prefix+"Preset "+p.Summary()) + "\n")
 		}
+		if caveat, ok := r.Run.RecoveryCaveat(); ok {
+			text.WriteString(printable.Line(prefix+caveat.String()) + "\n")
+		}
 		if calls := r.Run.DirectCalls(); calls != "" {
 			text.WriteString(printable.Line(prefix+calls) + "\n")
 		}

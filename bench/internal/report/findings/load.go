@@ -55,6 +55,7 @@ func OfLoad(r *report.Report) report.Findings {
 			),
 			doc.Note{Severity: doc.Warning, Text: advice.ExplainSnapshots(r, r.Answer.Results...)},
 		}},
+		{Blocks: []doc.Block{r.RecoveryCaveat()}},
 		{Blocks: []doc.Block{histogram}},
 	}
 	for _, table := range tables.Stages(m.VariantSummary) {

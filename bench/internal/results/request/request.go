@@ -66,6 +66,21 @@ type Preset struct {
 	Options option.List `json:"options,omitempty"`
 	// Recovery is a sentence on how that software recovers from faults differently than raftkv, or "".
 	Recovery string `json:"recovery,omitempty"`
+	// RealTarget is that software itself, if the lab can run it.
+	RealTarget *RealTarget `json:"real_target,omitempty"`
+}
+
+// Imitates reports whether the preset stands for other software, and not only for some conditions.
+func (p Preset) Imitates() bool { return len(p.Options) > 0 || p.Recovery != "" || p.RealTarget != nil }
+
+// RealTarget is a target that runs on the lab's hosts.
+type RealTarget struct {
+	// Name is the value of the target setting.
+	Name string `json:"name"`
+	// Program is the path of a program that has the target.
+	Program string `json:"program"`
+	// Build is a shell command that builds Program, or "".
+	Build string `json:"build,omitempty"`
 }
 
 // Setting is what one flag does to a setting of the cluster or the load.

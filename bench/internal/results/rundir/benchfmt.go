@@ -44,9 +44,15 @@ func writeBenchfmtHeader(b *strings.Builder, run *results.Run) {
 	env := &run.Environment
 	fmt.Fprintf(b, "# raftbench run %s of experiment %s\n", run.ID, run.Experiment.Name)
 	fmt.Fprintf(b, "# commit %s dirty %s\n", env.Commit, env.Dirty)
+	if p := env.Program; p != (results.Program{}) {
+		fmt.Fprintf(b, "# program commit %s sha256 %s\n", cmp.Or(p.Commit, "unknown"), cmp.Or(p.Hash, "unknown"))
+	}
 	fmt.Fprintf(b, "# started %s seed %d\n", run.Started.UTC().Format(time.RFC3339), run.Seed)
 	for _, p := range run.Presets {
 		fmt.Fprintf(b, "# preset %s\n", p.Summary())
+	}
+	if caveat, ok := run.RecoveryCaveat(); ok {
+		fmt.Fprintf(b, "# %s\n", caveat)
 	}
 	if calls := run.DirectCalls(); calls != "" {
 		fmt.Fprintf(b, "# %s\n", calls)
