@@ -6,6 +6,7 @@ import (
 	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/advice"
+	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/eventscript"
 	"raftlab/bench/internal/results/param"
@@ -35,6 +36,9 @@ func downtimeHeadline(r *report.Report, result *answer.Result) string {
 	var clauses []string
 	for i, name := range advice.NameEach(r, ids...) {
 		v := r.Variant(ids[i])
+		if r.Run.ComparesStores() && v.Variant.DetectsKilledLeader() { // the conditions have only shared settings
+			name = phrase.Aside(name, param.DetectByConnection.Flag())
+		}
 		clauses = append(clauses, formatDowntime(r, v)+" with "+name)
 		if formatFirstEvent(&v.Variant) != fault { // the names of the variants have the events
 			subject = "Downtime"

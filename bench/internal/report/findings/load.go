@@ -68,12 +68,13 @@ func OfLoad(r *report.Report) report.Findings {
 	return f
 }
 
-// missingStages says why a load has no stages if that is because every trial had a leader change.
+// missingStages says why a load has no stages if that is because every trial had a leader change. Only raftkv
+// has any.
 func missingStages(run *results.Run) doc.Property {
 	isUnaffected := func(t *results.Trial) bool {
 		return len(t.LeaderChanges) == 0 || t.Stages == nil || t.Stages.InvalidReason == ""
 	}
-	if slices.ContainsFunc(run.TrialsOf("", results.TrialMeasured), isUnaffected) {
+	if !run.Variants[0].IsRaftkv() || slices.ContainsFunc(run.TrialsOf("", results.TrialMeasured), isUnaffected) {
 		return doc.Property{}
 	}
 	return doc.Property{Name: "Stages", Value: "unknown, because the leader changed"}

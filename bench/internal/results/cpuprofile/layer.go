@@ -46,6 +46,9 @@ var innermostRules = []layerRule{
 		"go.etcd.io/raft", "github.com/hashicorp/raft", "github.com/lni/dragonboat",
 		"raftlab/kv/internal/replica.", "raftlab/kv/internal/storage.",
 	}},
+	{layer: results.LayerStore, prefixes: []string{ // these call the code of a hosted node, whatever its package is
+		"raftlab/bench/internal/driver.(*directClient).Put.func", "raftlab/bench/internal/driver.(*directClient).Get.func",
+	}},
 	{layer: results.LayerGenerator, prefixes: []string{"raftlab/bench/internal/", "raftlab/kv/client."}},
 	{layer: results.LayerStore, prefixes: []string{"raftlab/kv", "go.etcd.io/", "github.com/nats-io/"}},
 }

@@ -222,7 +222,11 @@ var wordings = []wording{
 	{kind: Backlog, fact: "the load ended with unsent operations, so its latencies are lower bounds"},
 	{kind: Election, fact: "a leader election occurred during the measurement window"},
 	{kind: NoCounters, fact: "counters are missing because a node exited or did not respond"},
-	{kind: Errors, fact: "operations failed: {{.codes}}{{with .example}}, such as {{.}}{{end}}"},
+	{
+		kind: Errors, // an error that does not come from gRPC has the code Unknown, which says nothing
+		fact: `operations failed{{if and (eq .codes "Unknown") .example}}, for example with "{{.example}}"` +
+			"{{else}}: {{.codes}}{{with .example}}, such as {{.}}{{end}}{{end}}",
+	},
 	{
 		kind: ShortSliceErrors,
 		fact: "operations failed in short slices, and are not included in the error count: {{.example}}",
