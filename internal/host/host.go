@@ -137,11 +137,14 @@ func (h *Host) SetDiskFaults(faults shaper.DiskFaults) { h.disk.SetFaults(faults
 
 // Counters returns the cumulative metrics of the interface and the disk, under the names that raftkv gives them.
 func (h *Host) Counters() map[string]uint64 {
-	return map[string]uint64{
-		"wal_fsyncs":                h.fsyncs.Load(),
+	counters := map[string]uint64{
 		"nic_busy_nanos":            uint64(h.nicBusy.Total()),
 		"disk_bandwidth_busy_nanos": uint64(h.diskBusy.Total()),
 	}
+	if h.hardware.HasDisk {
+		counters["wal_fsyncs"] = h.fsyncs.Load()
+	}
+	return counters
 }
 
 // Kill resets the host's connections, refuses new ones, and ends the waits of Sync and [Call]. It does not wait,

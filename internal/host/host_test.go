@@ -206,7 +206,7 @@ func TestSync(t *testing.T) {
 
 		inMemory, _ := boot(t, Hardware{FsyncLatency: latency})
 		assert.Zero(t, timeOf(func() { inMemory.Sync(1) }))
-		assert.Zero(t, inMemory.Counters()["wal_fsyncs"])
+		assert.NotContains(t, inMemory.Counters(), "wal_fsyncs")
 	})
 }
 
