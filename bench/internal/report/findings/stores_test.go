@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"raftlab/bench/internal/experiment/design"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/tables"
@@ -49,4 +50,21 @@ func TestLegendDescribesOtherStores(t *testing.T) {
 		}
 	}
 	assert.Contains(t, tables.Legend(r), doc.Property{Name: "target=etcd", Value: "etcd as it ships"})
+}
+
+func TestDowntimeBesideOtherStoresNamesTheFailureDetector(t *testing.T) {
+	b := runtest.NewBuilder(1, results.ExperimentInfo{
+		Axes: []string{"target"}, Metric: results.MetricDowntime, Repetitions: 4, DurationS: 2,
+	})
+	b.AddMeasured(500, 4e5, "target=raftkv").Config["failure-detector"] = "connection"
+	b.AddMeasured(500, 4e5, "target=ours").Hosted = true
+	for _, v := range b.Run.Variants {
+		v.Config["events"] = "kill leader at 1s"
+	}
+	b.AddTrials()
+	for i := range b.Run.Trials {
+		b.Run.Trials[i].DowntimeNs = 1e9
+	}
+	r := reporttest.NewReport(runtest.Plan(b.Run, design.Question{IsDescriptive: true}))
+	assert.Contains(t, r.Conclusions()[0].Text, "1 s with raftkv (failure-detector=connection) and 1 s with ours.")
 }

@@ -65,6 +65,8 @@ func TestLayers(t *testing.T) {
 		"syscall.write crypto/tls.(*Conn).Write" + handler:        results.LayerSyscalls,
 		"crypto/aes.encrypt crypto/tls.(*Conn).Write" + handler:   results.LayerTLS,
 		"golang.org/x/net/http2/hpack.(*Decoder).Write" + handler: results.LayerGRPC,
+
+		"example.com/ours.(*Node).Put raftlab/bench/internal/driver.(*directClient).Put.func1": results.LayerStore,
 	} {
 		assert.Equal(t, want, layerOf(strings.Fields(stack)), stack)
 	}

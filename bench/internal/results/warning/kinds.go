@@ -224,7 +224,7 @@ var wordings = []wording{
 	{kind: NoCounters, fact: "counters are missing because a node exited or did not respond"},
 	{
 		kind: Errors, // an error that does not come from gRPC has the code Unknown, which says nothing
-		fact: `operations failed{{if and (eq .codes "Unknown") .example}}, for example with "{{.example}}"` +
+		fact: `operations failed{{if eq .codes "Unknown"}}{{with .example}}, for example with "{{.}}"{{end}}` +
 			"{{else}}: {{.codes}}{{with .example}}, such as {{.}}{{end}}{{end}}",
 	},
 	{
