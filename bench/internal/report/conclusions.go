@@ -44,21 +44,16 @@ func (r *Report) RecoveryCaveat() doc.Conclusions {
 	return doc.Conclusions{{Text: c.Text, Remarks: c.Remarks, Command: c.Command}}
 }
 
-// withRecoveryCaveat adds the caveat to a single conclusion. It precedes several, of which a report may show only
+// withRecoveryCaveat adds the caveat after a single conclusion. It precedes several, of which a report may show only
 // the first few.
 func (r *Report) withRecoveryCaveat(conclusions []doc.Conclusion) []doc.Conclusion {
-	caveat := r.RecoveryCaveat()
-	switch {
-	case caveat == nil || len(conclusions) == 0:
-		return conclusions
-	case len(conclusions) > 1:
-		return slices.Concat(caveat, conclusions)
+	switch len(conclusions) {
+	case 0:
+		return nil
+	case 1:
+		return append(conclusions, r.RecoveryCaveat()...)
 	}
-	c := conclusions[0]
-	c.Text = phrase.Join(" ", c.Text, caveat[0].Text)
-	c.Remarks = slices.Concat(c.Remarks, caveat[0].Remarks)
-	c.Command = caveat[0].Command
-	return []doc.Conclusion{c}
+	return append(r.RecoveryCaveat(), conclusions...)
 }
 
 // overallConclusion returns the conclusion of the answer's overall result, which it must have.

@@ -145,7 +145,8 @@ func (t *terminal) block(b Block) {
 				t.paragraph(strings.Repeat(" ", len(conclusionMark)), remark)
 			}
 			if c.Command != "" {
-				t.line(t.margin + strings.Repeat(" ", len(conclusionMark)) + printable.Line(c.Command))
+				margin := t.margin + strings.Repeat(" ", len(conclusionMark))
+				t.line(wrap.Command(margin, margin+indent, printable.Line(c.Command), t.width))
 			}
 		}
 	case Note:

@@ -39,7 +39,7 @@ func allFormats(t *testing.T, r *report.Report) map[string]string {
 	texts := map[string]string{
 		"text":     reporttest.RenderText(t, r),
 		"markdown": reporttest.Render(t, page.Digest(r).WriteMarkdown),
-		"html":     reporttest.VisibleText(reporttest.RenderHTML(t, r)),
+		"html":     reporttest.RenderHTML(t, r),
 		"json":     reporttest.RenderJSON(t, r),
 		"csv":      reporttest.Render(t, func(w io.Writer) error { return export.WriteCSVWarnings(w, []*report.Report{r}) }),
 	}
@@ -58,7 +58,7 @@ func TestConclusionSaysWhoseRecoveryItIs(t *testing.T) {
 			RealRun:   &results.RealRun{Command: command},
 		}}
 		r := reporttest.NewReport(run)
-		assert.Contains(t, r.Conclusions()[0].Text, "Catch-up and downtime are raftkv's", shape)
+		assert.Contains(t, r.Conclusions(), r.RecoveryCaveat()[0], shape)
 		for format, text := range allFormats(t, r) {
 			assert.Contains(t, text, "Catch-up and downtime are raftkv", "%s as %s", shape, format)
 			assert.Contains(t, text, command, "%s as %s", shape, format)
