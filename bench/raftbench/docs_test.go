@@ -247,6 +247,7 @@ func TestDocumentedNamesExist(t *testing.T) {
 			isSetting[value] = true
 		}
 	}
+	isSetting["real-target"] = true // a key of a preset, which looks like a setting
 	isMetric := make(map[string]bool)
 	for name := range node.MetricNames() {
 		isMetric[strings.Replace(name, "_nanos", "_seconds", 1)] = true

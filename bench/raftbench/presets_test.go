@@ -171,7 +171,7 @@ func TestPresetErrors(t *testing.T) {
 		"options: {a: 1}":          "line 1: options must be a list",
 		"real-target: ours":        "line 1: real-target must have the form",
 		"real-target: {name: a}":   "line 1: real-target must have the form",
-		"real-target: {nmae: a}":   `line 1: real-target has the unknown key "nmae"`,
+		"real-target: {path: a}":   `line 1: real-target has the unknown key "path"`,
 		"recovery: [a]":            "line 1: recovery must be a sentence",
 		"recovery: a\nrecovery: b": "line 2: give recovery only once",
 		"fixed: {keys: 5}":         `line 1: "fixed" belongs in an experiment`,
