@@ -67,6 +67,7 @@ type childRequest struct {
 	Batch     Batch // its only job lacks the variant
 	HasEvents bool  // in any variant
 	Verify    bool
+	Cores     int     // see results.Environment
 	Lengths   lengths // see EqualLengths; zero if the trial determines them
 	Dir       string  // stands in for the run directory
 }
@@ -120,6 +121,7 @@ func (r *childRequest) measure(
 	}
 
 	run := &results.Run{Variants: []results.Variant{r.Excerpt.Variant}}
+	run.Environment.Cores = r.Cores
 	l := New(cfg, planner, run, nil) // only an external store has notices
 	l.inRealTime, l.noteInLog = self.InRealTime, self.Note
 	l.pairedLengths[job.pairing()] = r.Lengths

@@ -224,6 +224,7 @@ func (l *Lab) startChild(ctx context.Context, b *Batch, job Job, attempt int) (*
 			Batch:     Batch{Jobs: jobs, Window: b.Window, Policy: b.Policy, Seed: b.Seed, Attempt: attempt},
 			HasEvents: l.planner.hasEvents,
 			Verify:    l.config.Verify,
+			Cores:     l.notes.run.Environment.Cores,
 			Lengths:   l.pairedLengths[job.pairing()],
 			Dir:       dir.Path,
 		},
