@@ -95,7 +95,7 @@ func (h *Host) Peers() []string {
 // address returns an IP address, because other code would ask the real DNS about a name.
 func address(id int) netip.AddrPort {
 	const port = 7000
-	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 1, 0, byte(id)}), port) //nolint:gosec // there are few hosts
+	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 1, 0, byte(id)}), port)
 }
 
 // CPU returns [Hardware.CPU].
