@@ -47,7 +47,7 @@ type Observation struct {
 	Full bool
 }
 
-// ObservationOf returns the role, the progress and the counters in a result of cluster.Cluster.Status, which may be nil.
+// ObservationOf returns the role, the progress and the counters in a status, which may be nil.
 func ObservationOf(st *clusterv1.StatusResponse) *Observation {
 	return &Observation{
 		IsLeader: st.GetRole() == clusterv1.Role_ROLE_LEADER,
