@@ -355,6 +355,7 @@ func (l *Lab) adoptCrash(t *trial, c *childTrial) ([]results.Trial, error) {
 		return nil, fmt.Errorf("%s: %w", t.variant.Name, err)
 	}
 	t.fail(load.Permanent(err))
+	t.result.Crashed = true
 	return []results.Trial{t.result}, nil
 }
 

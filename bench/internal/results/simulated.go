@@ -104,6 +104,15 @@ func (v *Variant) DependsOnMachine(t *Trial, metric string) bool {
 	return cpus[0].Busy >= minCPUShare*min(1, inFlight)
 }
 
+// CatchesUpIdly reports whether a simulated trial has a catch-up in which no node's CPU was busy enough to matter.
+func (t *Trial) CatchesUpIdly() bool {
+	if t.CatchUpUsage == nil {
+		return false
+	}
+	cpus := t.CatchUpUsage.Utilization.Of(ResourceNodeCPU)
+	return len(cpus) > 0 && cpus[0].Busy < minCPUShare
+}
+
 // maxUsableCores is about how many cores a real leader can keep busy before Raft's single goroutine is its
 // limit. "The simulated CPU" in docs/accuracy.md derives it from profiles.
 const maxUsableCores = 8

@@ -86,6 +86,8 @@ type Trial struct {
 	// Logs lists the files that hold the end of each server's output, relative to the run directory.
 	// Only a failed or invalid trial has them, unless its nodes are hosted. Those share one file.
 	Logs []string `json:"logs,omitempty"`
+	// Crashed reports that the process of hosted nodes ended before the trial, which then has no measurements.
+	Crashed bool `json:"crashed,omitempty"`
 
 	LoadResult     // from the load generator
 	NodeResult     // from samples of the nodes at both ends of the window

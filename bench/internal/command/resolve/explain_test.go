@@ -27,6 +27,14 @@ func TestExplainAcceptsAHostedTarget(t *testing.T) {
 	assert.Equal(t, "toy", m.Variants[0].Target())
 	assert.True(t, m.Variants[0].IsSimulated())
 
+	for topology, isSuggested := range map[string]bool{"simulated": true, "in-process": false} {
+		load := request.Request{}.WithSetting("target", "toy").WithSetting("topology", topology)
+		_, m, err := Request(load, targets)
+		require.NoError(t, err)
+		_, ok := Explanation(load, &m.Variants[0], targets)
+		assert.Equal(t, isSuggested, ok, topology)
+	}
+
 	_, err = explainWith("etcd-raft")
 	assert.ErrorContains(t, err, "cannot try the options of --preset etcd-raft on target=toy")
 }

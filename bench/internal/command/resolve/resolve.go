@@ -57,9 +57,12 @@ func (r *resolver) resolve() (*experiment.Experiment, *experiment.Matrix, error)
 		checkOperation(e.Metric, m), checkCatchUp(e.Metric, m), checkProfileKind(e, m), checkPlainLoad(e))
 }
 
-// Explanation returns the request that applies --explain to the plain load v of another, and whether it would
-// be accepted.
+// Explanation returns the request that applies --explain to the plain load v of another, and whether it is
+// likely to work.
 func Explanation(load request.Request, v *experiment.Variant, targets *driver.Registry) (request.Request, bool) {
+	if s := v.Spec(); s.Driver.Supports.Hosted && !s.IsSimulated() { // its code may stop a virtual clock
+		return load, false
+	}
 	// What suits a single trial would make dozens of them slow, or leave them without a verdict.
 	next := load.Without("format", "topology", "repetitions")
 	if len(v.Spec().Events) == 0 { // events are timed for their window

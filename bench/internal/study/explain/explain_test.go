@@ -324,3 +324,29 @@ func TestStalledLoadGetsRemedyWithoutRanking(t *testing.T) {
 		r.Conclusions()[0].Text)
 	assert.Contains(t, r.Findings.Next.Line, "--append-size 2MiB")
 }
+
+func TestCrashEndsTheScreening(t *testing.T) {
+	l := &labtest.Lab{Complete: func(_ lab.Job, trial *results.Trial) {
+		trial.Downgrade(results.OutcomeFailed, "the simulated clock stood still")
+		trial.Crashed = true
+	}}
+	execute := func(_ context.Context, round *study.Runner) error {
+		l.Run(t, round)
+		return lab.ErrAllFailed
+	}
+	_, err := explain.Screen(t.Context(), system{}.load(t), execute, func(string) {})
+	assert.ErrorContains(t, err, "but the simulated clock stood still; run it without --explain")
+}
+
+// The catch-up of a single trial varies with its elections, so it may seem to gain from cores that it does not use.
+func TestIdleCatchUpIsNotCPUBound(t *testing.T) {
+	for busy, isCPUBound := range map[float64]bool{0.01: false, 0.9: true} {
+		l := &labtest.Lab{Complete: func(j lab.Job, trial *results.Trial) {
+			system{gains: map[string]float64{"cores=4": 2}}.complete(j, trial)
+			cpu := results.Utilization{Resource: results.Resource{Kind: results.ResourceNodeCPU}, Busy: busy}
+			trial.CatchUpUsage = &results.CatchUpUsage{Utilization: results.Utilizations{cpu}}
+		}}
+		comparison := screen(t, system{}.load(t), l)
+		assert.Equal(t, isCPUBound, comparison.Run.Experiment.Explanation.IsCPUBound)
+	}
+}

@@ -87,9 +87,8 @@ func Screen(ctx context.Context, load *study.Runner, execute Executor, notify fu
 
 	// The gain from more cores would only repeat the assumption of the simulation.
 	isCores := func(a attempt) bool { return a.Name() == param.Cores.Name }
-	explanation := &results.Explanation{
-		IsCPUBound: slices.ContainsFunc(attempts, func(a attempt) bool { return isCores(a) && a.gains() }),
-	}
+	gainsByCores := slices.ContainsFunc(attempts, func(a attempt) bool { return isCores(a) && a.gains() })
+	explanation := &results.Explanation{IsCPUBound: gainsByCores && !s.baseline.CatchesUpIdly()}
 	for _, a := range s.tried {
 		for _, c := range a.parts {
 			if !explanation.HasTried(c.Name()) {
@@ -188,6 +187,8 @@ func (s *screening) measureBaseline(ctx context.Context) error {
 	}
 	t := &run.Trials[0]
 	switch {
+	case t.Crashed: // that says nothing about the load
+		return fmt.Errorf("--explain has to simulate the load as it is, but %s; run it without --explain", t.Problem)
 	case errors.Is(err, lab.ErrAllFailed): // the best reason to look for a change
 	case err != nil:
 		return err
