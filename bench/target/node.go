@@ -58,8 +58,8 @@ type Status struct {
 	IsLeader bool
 	// Term is the node's current term. If several nodes claim to lead, the highest term wins.
 	Term uint64
-	// Applied is the index of the last entry that the node has applied. A follower has caught up when it has the
-	// leader's.
+	// Applied is the index of the last entry, or of the last command, that the node has applied. A follower has
+	// caught up when it has the leader's.
 	Applied uint64
 }
 

@@ -21,6 +21,7 @@ import (
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/warning"
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/testsupport/toystore"
 	"raftlab/bench/target"
@@ -68,7 +69,10 @@ func startBuggyNode(h *target.Host) (target.Node, error) {
 		return nil, errors.New("no log")
 	case "no-leader":
 		settings.Leader = 0
+	case "no-sync":
+		h.Sync = func(int) {}
 	case "other-leader":
+		log.Print("error injection is off")
 		settings.Leader = 2
 	case "background-panic":
 		time.AfterFunc(time.Millisecond, func() { panic("in the background") })
@@ -230,7 +234,7 @@ func TestBuggyNodesGetAClearResult(t *testing.T) {
 		{bug: "stop-block", outcome: invalid, problem: "Stop did not return"},
 		{bug: "no-leader", outcome: failed, problem: "no node reported that it leads"},
 		{bug: "other-leader"},
-		{bug: "other-leader", more: ", events: kill 3 at 100ms", outcome: failed, problem: "node 2 won the first election"},
+		{bug: "other-leader", more: ", events: kill 3 at 100ms", outcome: failed, problem: "node 2 won .* campaign first$"},
 		{bug: "lose", outcome: invalid, problem: "acknowledged writes were lost"},
 		{bug: "diverge", outcome: invalid, problem: "node 3"},
 		{bug: "leak"},
@@ -281,6 +285,14 @@ func TestReplicasWithoutAHashAreNotCompared(t *testing.T) {
 	}
 }
 
+func TestNodesThatNeverSyncGetAWarning(t *testing.T) {
+	useHostedTargets(t)
+	trial, _ := measureBug(t, "simulated", "no-sync", "")
+	assert.Equal(t, warning.List{warning.NoFsyncs.New()}, trial.Warnings)
+	trial, _ = measureBug(t, "simulated", "no-sync", ", op: get, client-delay: 1ms")
+	assert.Empty(t, trial.Warnings)
+}
+
 func TestCrashFailsOnlyItsVariant(t *testing.T) {
 	useHostedTargets(t)
 	t.Setenv("RAFTLAB_TEST_VARIABLE", "inherited")
@@ -291,6 +303,7 @@ func TestCrashFailsOnlyItsVariant(t *testing.T) {
 	outcomes := map[string]results.Outcome{}
 	for _, trial := range run.Trials {
 		outcomes[trial.Variant] = trial.Outcome
+		assert.Equal(t, trial.Variant == "v02", trial.Crashed)
 	}
 	assert.Equal(t, map[string]results.Outcome{"v01": results.OutcomeOK, "v02": results.OutcomeFailed}, outcomes)
 	assert.Contains(t, notices, "bug=put-panic, repetition 1 failed: "+

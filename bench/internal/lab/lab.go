@@ -183,6 +183,9 @@ func (l *Lab) start(ctx context.Context, t *trial) error {
 		return fmt.Errorf("target %s: %w", s.Driver.Name, t.startErr)
 	}
 	l.noteInLog(noteStarted)
+	if err := t.bed.NoteFirstLeader(ctx, s); err != nil {
+		return err
+	}
 	l.notes.describeServers(t.job.Variant, t.spec, t.bed)
 	if err := l.notes.recordDefaults(ctx, t.variant, t.spec, t.bed); err != nil {
 		return err

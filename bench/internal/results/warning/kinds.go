@@ -27,6 +27,7 @@ const (
 	Backlog            Kind = "backlog"
 	Election           Kind = "election"
 	NoCounters         Kind = "no-counters"
+	NoFsyncs           Kind = "no-fsyncs"
 	Errors             Kind = "errors"
 	ShortSliceErrors   Kind = "short-slice-errors"
 	Unfinished         Kind = "unfinished"
@@ -222,6 +223,11 @@ var wordings = []wording{
 	{kind: Backlog, fact: "the load ended with unsent operations, so its latencies are lower bounds"},
 	{kind: Election, fact: "a leader election occurred during the measurement window"},
 	{kind: NoCounters, fact: "counters are missing because a node exited or did not respond"},
+	{
+		kind:   NoFsyncs,
+		fact:   "no node called Host.Sync, so storage=wal and the emulated disk had no effect",
+		remedy: "call it in place of each fsync",
+	},
 	{
 		kind: Errors, // an error that does not come from gRPC has the code Unknown, which says nothing
 		fact: `operations failed{{if eq .codes "Unknown"}}{{with .example}}, for example with "{{.}}"{{end}}` +
