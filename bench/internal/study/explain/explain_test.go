@@ -335,7 +335,7 @@ func TestCrashEndsTheScreening(t *testing.T) {
 		return lab.ErrAllFailed
 	}
 	_, err := explain.Screen(t.Context(), system{}.load(t), execute, func(string) {})
-	assert.ErrorContains(t, err, "but the simulated clock stood still; run it without --explain")
+	assert.EqualError(t, err, "--explain needs code that runs with topology=simulated")
 }
 
 // The catch-up of a single trial varies with its elections, so it may seem to gain from cores that it does not use.

@@ -28,7 +28,11 @@ const (
 	minTailSpeedup = 1.5
 )
 
-var errNothingMeasured = errors.New("nothing was measured")
+var (
+	errNothingMeasured = errors.New("nothing was measured")
+	// errCrashed need not say why, because the trial has been announced, and is in the report.
+	errCrashed = errors.New("--explain needs code that runs with topology=simulated")
+)
 
 // Executor carries out one round of a screening, as [study.Runner.Execute] does.
 type Executor func(ctx context.Context, round *study.Runner) error
@@ -188,7 +192,7 @@ func (s *screening) measureBaseline(ctx context.Context) error {
 	t := &run.Trials[0]
 	switch {
 	case t.Crashed: // that says nothing about the load
-		return fmt.Errorf("--explain has to simulate the load as it is, but %s; run it without --explain", t.Problem)
+		return errCrashed
 	case errors.Is(err, lab.ErrAllFailed): // the best reason to look for a change
 	case err != nil:
 		return err
