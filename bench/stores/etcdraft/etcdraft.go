@@ -1,0 +1,65 @@
+// Package etcdraft is a plain key-value service on go.etcd.io/raft and grpc-go, whose nodes run on the
+// hosts of raftlab. It drives a raft.Node as that library's README prescribes, and takes the choices
+// that the README leaves open from etcd's contrib/raftexample.
+//
+// It uses only raftlab's public API. To measure a service of your own, copy this directory, change what
+// your service does differently, and pass [System] to raftbench.Main.
+package etcdraft
+
+import (
+	"fmt"
+	"time"
+
+	"go.etcd.io/raft/v3"
+
+	"raftlab/bench/target"
+	"raftlab/kv/setting"
+)
+
+// System returns the service as the target etcd-raft.
+func System() target.System {
+	settings := new(Settings)
+	setting.SetDefaults(settings)
+	return target.System{
+		Name:        "etcd-raft",
+		Usage:       "a plain service on go.etcd.io/raft and grpc-go",
+		Settings:    settings,
+		StartNode:   startNode,
+		Consistency: func(any) string { return "linearizable" },
+	}
+}
+
+// Settings holds the options of the library, and what it leaves to a service. The usage tag of each
+// field documents it.
+type Settings struct {
+	MaxSizePerMsg    setting.Size `setting:"max-size-per-msg" role:"tuning" default:"1MiB" min:"1" max:"1GiB" usage:"maximum size of the entries in an append, unless it has only one" source:"raft.Config.MaxSizePerMsg"`
+	MaxInflightMsgs  int          `setting:"max-inflight-msgs" role:"tuning" default:"256" min:"1" max:"65536" usage:"maximum number of appends in flight to a follower" source:"raft.Config.MaxInflightMsgs"`
+	MaxInflightBytes setting.Size `setting:"max-inflight-bytes" role:"tuning" default:"0" usage:"maximum size of the appends in flight to a follower; at least max-size-per-msg, or 0 for no limit" source:"raft.Config.MaxInflightBytes"`
+
+	Tick         time.Duration `setting:"tick" role:"guarantee" default:"100ms" min:"1ms" max:"1s" usage:"length of a tick, which is also the interval between heartbeats" source:"raft.Node.Tick"`
+	ElectionTick int           `setting:"election-tick" role:"guarantee" default:"10" min:"2" usage:"minimum number of ticks without contact with the leader before a follower starts an election" source:"raft.Config.ElectionTick"`
+	PreVote      bool          `setting:"pre-vote" role:"tuning" default:"false" usage:"raise the term only if a quorum would grant its votes, so that a returning node does not depose the leader" source:"raft.Config.PreVote"`
+	CheckQuorum  bool          `setting:"check-quorum" role:"tuning" default:"false" usage:"a leader steps down if it has not heard from a quorum, and a follower refuses its vote while it hears from a leader" source:"raft.Config.CheckQuorum"`
+
+	SnapshotCount  int `setting:"snapshot-count" role:"tuning" default:"10000" min:"1" usage:"number of entries between snapshots" source:"raft.MemoryStorage.CreateSnapshot"`
+	CatchUpEntries int `setting:"snapshot-catchup-entries" role:"tuning" default:"10000" usage:"number of entries that stay in the log after a snapshot; a follower that needs older ones gets the snapshot" source:"raft.MemoryStorage.Compact"`
+}
+
+// config returns the library's configuration, without an ID, a storage or a logger.
+func (s *Settings) config() (*raft.Config, error) {
+	if s.MaxInflightBytes != 0 && s.MaxInflightBytes < s.MaxSizePerMsg {
+		return nil, fmt.Errorf("max-inflight-bytes=%v is below max-size-per-msg=%v: raise it, or lower the latter",
+			s.MaxInflightBytes, s.MaxSizePerMsg)
+	}
+	return &raft.Config{
+		MaxSizePerMsg:             uint64(s.MaxSizePerMsg),
+		MaxInflightMsgs:           s.MaxInflightMsgs,
+		MaxInflightBytes:          uint64(s.MaxInflightBytes),
+		MaxUncommittedEntriesSize: 1 << 30,
+		HeartbeatTick:             1,
+		ElectionTick:              s.ElectionTick,
+		PreVote:                   s.PreVote,
+		CheckQuorum:               s.CheckQuorum,
+		DisableProposalForwarding: true, // the clients look for the leader themselves
+	}, nil
+}

@@ -1,0 +1,174 @@
+package etcdraft
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"log"
+	"math/rand/v2"
+	"os"
+	"sync"
+
+	"go.etcd.io/raft/v3"
+
+	"raftlab/bench/target"
+)
+
+var (
+	errNotLeader = errors.New("this node is not the leader")
+	errStopped   = errors.New("this node has stopped")
+)
+
+// node implements target.Node and target.Hasher. This file has the side of the clients, and loop.go that
+// of the library.
+type node struct {
+	host      *target.Host
+	settings  *Settings
+	raft      raft.Node
+	storage   *raft.MemoryStorage // the same one after a restart
+	transport *transport
+	state     *stateMachine
+
+	stop    context.CancelFunc
+	stopped chan struct{} // closed when the loop has returned
+
+	// Only the loop uses these.
+	snapshotIndex uint64
+	reads         []raft.ReadState // confirmed by a quorum, but ahead of the state machine
+
+	mu     sync.Mutex
+	status target.Status
+	// waiting has a channel for the result of each request, by its ID. It is empty unless status.IsLeader.
+	waiting map[requestID]chan<- error
+}
+
+// The lab looks for Hash at run time.
+var _ target.Hasher = (*node)(nil)
+
+// requestID ties a committed entry or a confirmed read to its request. It is random, so that it differs
+// between nodes and restarts.
+type requestID [8]byte
+
+func startNode(h *target.Host) (target.Node, error) {
+	n := &node{
+		host:     h,
+		settings: h.Settings.(*Settings),
+		state:    newStateMachine(),
+		stopped:  make(chan struct{}),
+		waiting:  map[requestID]chan<- error{},
+	}
+	cfg, err := n.settings.config()
+	if err != nil {
+		return nil, err
+	}
+	if err := n.openStorage(); err != nil {
+		return nil, err
+	}
+	cfg.ID = uint64(h.ID)
+	cfg.Storage = n.storage
+	cfg.Logger = &raft.DefaultLogger{Logger: log.New(os.Stderr, fmt.Sprintf("node %d ", h.ID), log.Lmicroseconds)}
+	n.raft = raft.RestartNode(cfg)
+	if n.transport, err = startTransport(h, n.raft); err != nil {
+		n.raft.Stop()
+		return nil, err
+	}
+
+	ctx, cancel := context.WithCancel(context.Background())
+	n.stop = cancel
+	go func() {
+		defer close(n.stopped)
+		if err := n.run(ctx); err != nil {
+			cfg.Logger.Panic(err) // a node that cannot store its state must not go on
+		}
+	}()
+	return n, nil
+}
+
+// Put implements target.Node.
+func (n *node) Put(ctx context.Context, key, value []byte) error {
+	return n.request(ctx, func(id []byte) error { return n.raft.Propose(ctx, encodePut(id, key, value)) })
+}
+
+// Get implements target.Node with ReadIndex, so it writes nothing to the log.
+func (n *node) Get(ctx context.Context, key []byte) (value []byte, found bool, err error) {
+	if err := n.request(ctx, func(id []byte) error { return n.raft.ReadIndex(ctx, id) }); err != nil {
+		return nil, false, err
+	}
+	value, found = n.state.get(key)
+	return value, found, nil
+}
+
+// request has submit pass a new ID to the library, and waits until the loop completes that ID.
+func (n *node) request(ctx context.Context, submit func(id []byte) error) error {
+	var id requestID
+	binary.BigEndian.PutUint64(id[:], rand.Uint64())
+	result := make(chan error, 1)
+	if err := n.register(id, result); err != nil {
+		return err
+	}
+	if err := submit(id[:]); err != nil {
+		n.complete(id, err)
+	}
+	select {
+	case err := <-result:
+		return err
+	case <-ctx.Done():
+		n.complete(id, ctx.Err())
+	case <-n.stopped:
+		n.complete(id, errStopped)
+	}
+	return <-result
+}
+
+func (n *node) register(id requestID, result chan<- error) error {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if !n.status.IsLeader {
+		return errNotLeader
+	}
+	n.waiting[id] = result
+	return nil
+}
+
+// complete ends a request, if it is waiting on this node.
+func (n *node) complete(id requestID, err error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if result, ok := n.waiting[id]; ok {
+		result <- err
+		delete(n.waiting, id)
+	}
+}
+
+// updateStatus changes the status. Unless the node then leads, it fails all requests, because the library
+// does not say which of them it drops.
+func (n *node) updateStatus(update func(*target.Status)) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	update(&n.status)
+	if !n.status.IsLeader {
+		for _, result := range n.waiting {
+			result <- errNotLeader
+		}
+		clear(n.waiting)
+	}
+}
+
+// Status implements target.Node.
+func (n *node) Status() target.Status {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.status
+}
+
+// Hash implements target.Hasher. The position is the number of puts applied.
+func (n *node) Hash() (applied uint64, hash []byte) { return n.state.hash() }
+
+// Stop implements target.Node.
+func (n *node) Stop() {
+	n.stop()
+	<-n.stopped
+	n.raft.Stop()
+	n.transport.stop()
+}
