@@ -25,7 +25,7 @@ import (
 	"raftlab/kv/setting"
 )
 
-var allStores = []*store{etcd, nats, hashicorp, dragonboat}
+var allStores = []*store{etcd, nats, hashicorpProcesses, dragonboat}
 
 // TestMain makes the tests use the servers that `make build-stores` has built.
 func TestMain(m *testing.M) {

@@ -10,7 +10,7 @@
 # about the other stores.
 name: stores
 question: How fast is raftlab compared with other replicated stores and Raft libraries?
-fixed: {keys: 1000}
+fixed: {keys: 1000, batch-apply-ch: true}
 include:
   - {target: [raftkv, nats, etcd, hashicorp, dragonboat], calls: [unary, batched], op: put, clients: [1, 64]}
   # These gets are linearizable, which NATS does not offer: see leader-reads.yaml and stale-reads.yaml.

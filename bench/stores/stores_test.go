@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/stores/hashicorp"
 	"raftlab/bench/stores/internal/options"
 	"raftlab/bench/target"
 	"raftlab/kv/setting"
@@ -95,7 +96,7 @@ func TestSingleNodeRejectsOversizedValue(t *testing.T) {
 }
 
 func TestCallsGoToTheLeaderOnAllConnections(t *testing.T) {
-	for _, s := range []*store{etcd, hashicorp} {
+	for _, s := range []*store{etcd, hashicorpProcesses} {
 		var follower, leader fakeNode
 		client := connectToFakes(t, s, &follower, &leader)
 		for range 4 {
@@ -109,7 +110,7 @@ func TestCallsGoToTheLeaderOnAllConnections(t *testing.T) {
 }
 
 func TestFailedCallsAreNotRetried(t *testing.T) {
-	for _, s := range []*store{etcd, hashicorp} {
+	for _, s := range []*store{etcd, hashicorpProcesses} {
 		node := &fakeNode{err: status.Error(codes.Unavailable, "try again")}
 		client := connectToFakes(t, s, node)
 		require.ErrorContains(t, client.Put(t.Context(), []byte("key"), nil), "try again")
@@ -121,7 +122,7 @@ func TestFailedCallsAreNotRetried(t *testing.T) {
 
 func TestLibraryClientFollowsTheLeader(t *testing.T) {
 	deposed := &fakeNode{err: status.Error(codes.FailedPrecondition, "not the leader")}
-	client := connectToFakes(t, hashicorp, &fakeNode{}, deposed)
+	client := connectToFakes(t, hashicorpProcesses, &fakeNode{}, deposed)
 	for range 2 {
 		require.NoError(t, client.Put(t.Context(), []byte("key"), nil))
 	}
@@ -130,7 +131,7 @@ func TestLibraryClientFollowsTheLeader(t *testing.T) {
 
 // raftnode tunes its garbage collector unless GOGC is set, so even Go's default of 100 must be passed.
 func TestLibrariesGetGOGCOnlyIfItIsSet(t *testing.T) {
-	t.Run("hashicorp", testGOGC[options.Hashicorp])
+	t.Run("hashicorp", testGOGC[hashicorp.Settings])
 	t.Run("dragonboat", testGOGC[options.Dragonboat])
 }
 
@@ -144,17 +145,18 @@ func testGOGC[Settings any](t *testing.T) {
 // A report calls a faster value of these settings a trade-off.
 func TestGuarantees(t *testing.T) {
 	guarantees := map[string][]string{}
-	for _, s := range allStores {
-		for _, field := range setting.List(s.settings) {
+	for _, s := range systems() {
+		for _, field := range setting.List(s.Settings) {
 			if field.AffectsGuarantee {
-				guarantees[s.name] = append(guarantees[s.name], field.Name)
+				guarantees[s.Name] = append(guarantees[s.Name], field.Name)
 			}
 		}
 	}
 	assert.Equal(t, map[string][]string{
 		"etcd":       {"consistency", "heartbeat-interval", "election-timeout"},
 		"nats":       {"direct-get", "no-fast-producer-stall", "history"},
-		"hashicorp":  {"heartbeat-timeout"},
+		"hashicorp":  {"heartbeat-timeout", "election-timeout", "leader-lease-timeout"},
+		"etcd-raft":  {"tick", "election-tick"},
 		"dragonboat": {"rtt-millisecond"},
 	}, guarantees)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/gob"
 	"io"
+	"time"
 
 	"github.com/lni/dragonboat/v4"
 	dragonconfig "github.com/lni/dragonboat/v4/config"
@@ -12,7 +13,10 @@ import (
 	"github.com/lni/dragonboat/v4/statemachine"
 )
 
-const shardID = 1 // the only Raft group
+const (
+	shardID        = 1 // the only Raft group
+	requestTimeout = 10 * time.Second
+)
 
 // dragonboatStore implements store with dragonboat.
 type dragonboatStore struct {

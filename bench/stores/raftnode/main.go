@@ -13,12 +13,12 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"raftlab/bench/stores/hashicorp"
 	"raftlab/bench/stores/internal/options"
 	"raftlab/kv/node"
 	"raftlab/kv/setting"
@@ -33,9 +33,6 @@ type store interface {
 	get(ctx context.Context, key []byte) (value []byte, found bool, err error)
 }
 
-// requestTimeout limits a request to either library.
-const requestTimeout = 10 * time.Second
-
 var errNotLeader = status.Error(codes.FailedPrecondition, "not the leader")
 
 // config configures a node of either library.
@@ -45,13 +42,13 @@ type config struct {
 	dir     string
 	durable bool
 
-	hashicorp  *options.Hashicorp
+	hashicorp  *hashicorp.Settings
 	dragonboat *options.Dragonboat
 }
 
 func main() {
 	libraries := map[string]func(config) (store, error){"dragonboat": newDragonboat, "hashicorp": newHashicorp}
-	c := config{hashicorp: options.Default[options.Hashicorp](), dragonboat: options.Default[options.Dragonboat]()}
+	c := config{hashicorp: options.Default[hashicorp.Settings](), dragonboat: options.Default[options.Dragonboat]()}
 	for _, s := range slices.Concat(setting.List(c.hashicorp), setting.List(c.dragonboat)) {
 		if flag.Lookup(s.Name) == nil { // both define gogc and gomaxprocs, which are applied through the environment
 			flag.Var(s, s.Name, s.Usage)

@@ -15,7 +15,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/stores/internal/options"
 	"raftlab/kv/node"
 )
 
@@ -80,27 +79,14 @@ func TestServerIsTunedAsInRaftkv(t *testing.T) {
 func TestHashicorpLogCacheWritesThrough(t *testing.T) {
 	storage, err := openHashicorpStorage(config{dir: t.TempDir(), durable: true})
 	require.NoError(t, err)
-	disk := storage.stable.(*wal.WAL)
-	require.NoError(t, storage.logs.StoreLog(&raft.Log{Index: 1, Term: 1, Data: []byte("entry")}))
+	disk := storage.Stable.(*wal.WAL)
+	require.NoError(t, storage.Logs.StoreLog(&raft.Log{Index: 1, Term: 1, Data: []byte("entry")}))
 
 	var durable, cached raft.Log
 	require.NoError(t, disk.GetLog(1, &durable))
 	assert.Equal(t, "entry", string(durable.Data))
 
 	require.NoError(t, disk.Close())
-	require.NoError(t, storage.logs.GetLog(1, &cached))
+	require.NoError(t, storage.Logs.GetLog(1, &cached))
 	assert.Equal(t, "entry", string(cached.Data))
-}
-
-func TestHashicorpBatchesAsVaultDoes(t *testing.T) {
-	assert.True(t, hashicorpConfig(config{hashicorp: options.Default[options.Hashicorp]()}).BatchApplyCh)
-
-	h := &hashicorpStore{stateMachine: stateMachine{data: map[string][]byte{}}}
-	responses := h.ApplyBatch([]*raft.Log{
-		{Type: raft.LogCommand, Data: encodePut([]byte("key"), []byte("old"))},
-		{Type: raft.LogConfiguration, Data: encodePut([]byte("not"), []byte("a put"))},
-		{Type: raft.LogCommand, Data: encodePut([]byte("key"), []byte("new"))},
-	})
-	assert.Len(t, responses, 3)
-	assert.Equal(t, map[string][]byte{"key": []byte("new")}, h.clone())
 }

@@ -1,25 +1,8 @@
-// Package options defines the settings of the Raft libraries, which raftbench-stores varies and
+// Package options defines the settings of dragonboat, which raftbench-stores varies and
 // raftnode applies. The usage tag of each field documents it.
 package options
 
-import (
-	"time"
-
-	"raftlab/kv/setting"
-)
-
-// Hashicorp holds the settings of hashicorp/raft, under the names that the library uses.
-type Hashicorp struct {
-	MaxAppendEntries  int           `setting:"max-append-entries" default:"64" min:"1" max:"1024" usage:"maximum number of entries per AppendEntries RPC; also limits the writes that share an fsync" source:"raft.Config.MaxAppendEntries"`
-	MaxRPCsInFlight   int           `setting:"max-rpcs-in-flight" default:"2" min:"1" max:"1024" usage:"maximum number of RPCs in flight to a follower; 1 disables pipelining" source:"raft.NetworkTransportConfig.MaxRPCsInFlight"`
-	BatchApplyCh      bool          `setting:"batch-apply-ch" default:"true" usage:"buffer up to max-append-entries writes so that the leader can batch them, as Vault does" source:"raft.Config.BatchApplyCh"`
-	CommitTimeout     time.Duration `setting:"commit-timeout" default:"50ms" min:"1ms" usage:"idle time after which the leader sends its commit index to followers" source:"raft.Config.CommitTimeout"`
-	HeartbeatTimeout  time.Duration `setting:"heartbeat-timeout" role:"guarantee" default:"1s" min:"5ms" max:"1s" usage:"time without contact with the leader before a follower starts an election; at most 1s, the election timeout" source:"raft.Config.HeartbeatTimeout"`
-	SnapshotThreshold int           `setting:"snapshot-threshold" default:"8192" min:"1" usage:"minimum number of entries between snapshots; takes effect only with a short snapshot-interval" source:"raft.Config.SnapshotThreshold"`
-	SnapshotInterval  time.Duration `setting:"snapshot-interval" default:"2m" min:"5ms" usage:"minimum time between snapshots" source:"raft.Config.SnapshotInterval"`
-	GOGC              int           `setting:"gogc" default:"0" usage:"garbage collection target percentage; higher values trade memory for CPU time; 0 adjusts it to the live heap, as raftkv does" source:"GOGC"`
-	GOMAXPROCS        int           `setting:"gomaxprocs" default:"0" usage:"number of cores that run Go code; 0 for all" source:"GOMAXPROCS"`
-}
+import "raftlab/kv/setting"
 
 // Dragonboat holds the settings of dragonboat, under the names that the library uses.
 type Dragonboat struct {

@@ -1,0 +1,131 @@
+package hashicorp
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+
+	"raftlab/bench/target"
+)
+
+// The library has no defaults for these. They are Consul's and Nomad's.
+const (
+	rpcTimeout = 10 * time.Second
+	maxPool    = 3 // idle connections to each peer
+)
+
+// Storage holds the stores that raft.NewRaft takes.
+type Storage struct {
+	Logs      raft.LogStore
+	Stable    raft.StableStore // the current term and vote
+	Snapshots raft.SnapshotStore
+}
+
+// Node implements target.Node and target.Hasher. It is safe for concurrent use.
+type Node struct {
+	raft      *raft.Raft
+	transport *raft.NetworkTransport
+	logger    hclog.Logger
+	state     *stateMachine
+
+	// readableTerm is the latest term in which this node has led, and has applied all earlier entries.
+	readableTerm atomic.Uint64
+}
+
+// The lab looks for Hash at run time.
+var _ target.Hasher = (*Node)(nil)
+
+// Open starts the node that has the address peers[id-1]. The node takes ownership of stream, and logs
+// to stderr.
+func Open(s *Settings, id int, peers []string, stream raft.StreamLayer, storage Storage) (*Node, error) {
+	cfg, err := s.config()
+	if err != nil {
+		return nil, errors.Join(err, stream.Close())
+	}
+	cfg.LocalID = serverID(id)
+	cfg.Logger = hclog.New(&hclog.LoggerOptions{Name: fmt.Sprint("node ", id), Level: hclog.Info})
+
+	n := &Node{logger: cfg.Logger, state: newStateMachine()}
+	n.transport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+		Stream:          stream,
+		MaxPool:         maxPool,
+		MaxRPCsInFlight: s.MaxRPCsInFlight,
+		Timeout:         rpcTimeout,
+		Logger:          cfg.Logger,
+	})
+	n.raft, err = raft.NewRaft(cfg, n.state, storage.Logs, storage.Stable, storage.Snapshots, n.transport)
+	if err != nil {
+		return nil, errors.Join(err, n.transport.Close())
+	}
+
+	// The other nodes learn the members from the log, so node 1 wins the first election.
+	if id == 1 {
+		err := n.raft.BootstrapCluster(members(peers)).Error()
+		if hasRestarted := errors.Is(err, raft.ErrCantBootstrap); err != nil && !hasRestarted {
+			n.Stop()
+			return nil, err
+		}
+	}
+	return n, nil
+}
+
+func serverID(id int) raft.ServerID { return raft.ServerID(strconv.Itoa(id)) }
+
+func members(peers []string) raft.Configuration {
+	var c raft.Configuration
+	for i, addr := range peers {
+		c.Servers = append(c.Servers, raft.Server{ID: serverID(i + 1), Address: raft.ServerAddress(addr)})
+	}
+	return c
+}
+
+// Put implements target.Node. If it fails with raft.ErrNotLeader, the write has not been proposed.
+func (n *Node) Put(_ context.Context, key, value []byte) error {
+	return n.raft.Apply(encodePut(key, value), 0).Error()
+}
+
+// Get implements target.Node. It reads as Consul's consistent mode does: a barrier, once per term,
+// applies the writes of earlier leaders, and VerifyLeader rules out a later one.
+func (n *Node) Get(_ context.Context, key []byte) (value []byte, found bool, err error) {
+	term := n.raft.CurrentTerm()
+	if n.readableTerm.Load() != term {
+		if err := n.raft.Barrier(0).Error(); err != nil {
+			return nil, false, err
+		}
+		n.readableTerm.Store(term)
+	}
+	if err := n.raft.VerifyLeader().Error(); err != nil {
+		return nil, false, err
+	}
+	if n.raft.CurrentTerm() != term { // it leads again, but in a term that needs a barrier of its own
+		return nil, false, raft.ErrLeadershipLost
+	}
+	value, found = n.state.get(key)
+	return value, found, nil
+}
+
+// Status implements target.Node.
+func (n *Node) Status() target.Status {
+	return target.Status{
+		IsLeader: n.raft.State() == raft.Leader,
+		Term:     n.raft.CurrentTerm(),
+		Applied:  n.raft.AppliedIndex(),
+	}
+}
+
+// Hash implements target.Hasher. The position is the number of puts applied.
+func (n *Node) Hash() (applied uint64, hash []byte) { return n.state.hash() }
+
+// Stop implements target.Node.
+func (n *Node) Stop() {
+	if err := n.raft.Shutdown().Error(); err != nil { // this also closes the transport's listener
+		n.logger.Error("failed to shut down", "error", err)
+	}
+	n.transport.CloseStreams()
+}

@@ -1,0 +1,103 @@
+package hashicorp
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/gob"
+	"errors"
+	"io"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/hashicorp/raft"
+)
+
+// stateMachine is the replicated map. It is safe for concurrent use.
+type stateMachine struct {
+	mu   sync.RWMutex
+	puts uint64            // the number applied
+	data map[string][]byte // its values are never modified
+}
+
+// The library looks for ApplyBatch at run time, and silently does without it.
+var _ raft.BatchingFSM = (*stateMachine)(nil)
+
+func newStateMachine() *stateMachine { return &stateMachine{data: map[string][]byte{}} }
+
+// encodePut returns the command for a put: the length of the key as a varint, the key, and the value.
+func encodePut(key, value []byte) []byte {
+	return slices.Concat(binary.AppendUvarint(nil, uint64(len(key))), key, value)
+}
+
+// Apply implements raft.FSM.
+func (m *stateMachine) Apply(entry *raft.Log) any {
+	keyLen, keyStart := binary.Uvarint(entry.Data)
+	keyEnd := keyStart + int(keyLen)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.data[string(entry.Data[keyStart:keyEnd])] = entry.Data[keyEnd:]
+	m.puts++
+	return nil
+}
+
+// ApplyBatch implements raft.BatchingFSM, as Vault does. Unlike Apply, it also receives configuration
+// changes.
+func (m *stateMachine) ApplyBatch(entries []*raft.Log) []any {
+	for _, entry := range entries {
+		if entry.Type == raft.LogCommand {
+			m.Apply(entry)
+		}
+	}
+	return make([]any, len(entries))
+}
+
+func (m *stateMachine) get(key []byte) (value []byte, found bool) {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	value, found = m.data[string(key)]
+	return value, found
+}
+
+// hash returns the number of puts applied, and a hash of their result.
+func (m *stateMachine) hash() (puts uint64, hash []byte) {
+	s, h := m.clone(), sha256.New()
+	for _, key := range slices.Sorted(maps.Keys(s.Data)) {
+		sum := sha256.Sum256(encodePut([]byte(key), s.Data[key]))
+		h.Write(sum[:])
+	}
+	return s.Puts, h.Sum(nil)
+}
+
+func (m *stateMachine) clone() *snapshot {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return &snapshot{Puts: m.puts, Data: maps.Clone(m.data)}
+}
+
+// Snapshot implements raft.FSM.
+func (m *stateMachine) Snapshot() (raft.FSMSnapshot, error) { return m.clone(), nil }
+
+// Restore implements raft.FSM.
+func (m *stateMachine) Restore(r io.ReadCloser) error {
+	s := snapshot{Data: map[string][]byte{}}
+	if err := errors.Join(gob.NewDecoder(r).Decode(&s), r.Close()); err != nil {
+		return err
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.puts = s.Puts
+	m.data = s.Data
+	return nil
+}
+
+// snapshot is a copy of a stateMachine. It implements raft.FSMSnapshot.
+type snapshot struct {
+	Puts uint64
+	Data map[string][]byte
+}
+
+// Persist leaves it to the library to close or to cancel the sink.
+func (s *snapshot) Persist(sink raft.SnapshotSink) error { return gob.NewEncoder(sink).Encode(s) }
+
+func (*snapshot) Release() {}
