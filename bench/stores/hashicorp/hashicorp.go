@@ -35,7 +35,12 @@ func startNode(h *target.Host) (target.Node, error) {
 		h.Saved = newDisk()
 	}
 	storage := h.Saved.(*disk).mount(h.Sync)
-	return Open(h.Settings.(*Settings), h.ID, h.Peers, streamLayer{Listener: h.Listener, host: h}, storage)
+	n, err := Open(h.Settings.(*Settings), h.ID, h.Peers, streamLayer{Listener: h.Listener, host: h}, storage)
+	if err != nil {
+		return nil, err
+	}
+	n.verifyLeader = newVerifier(n.verifyLeader).verify
+	return n, nil
 }
 
 // streamLayer implements raft.StreamLayer with the network of a host.

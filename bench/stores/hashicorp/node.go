@@ -34,6 +34,8 @@ type Node struct {
 	logger    hclog.Logger
 	state     *stateMachine
 
+	verifyLeader func() error
+
 	// readableTerm is the latest term in which this node has led, and has applied all earlier entries.
 	readableTerm atomic.Uint64
 }
@@ -63,6 +65,7 @@ func Open(s *Settings, id int, peers []string, stream raft.StreamLayer, storage 
 	if err != nil {
 		return nil, errors.Join(err, n.transport.Close())
 	}
+	n.verifyLeader = func() error { return n.raft.VerifyLeader().Error() }
 
 	// The other nodes learn the members from the log, so node 1 wins the first election.
 	if id == 1 {
@@ -100,7 +103,7 @@ func (n *Node) Get(_ context.Context, key []byte) (value []byte, found bool, err
 		}
 		n.readableTerm.Store(term)
 	}
-	if err := n.raft.VerifyLeader().Error(); err != nil {
+	if err := n.verifyLeader(); err != nil {
 		return nil, false, err
 	}
 	if n.raft.CurrentTerm() != term { // it leads again, but in a term that needs a barrier of its own
