@@ -44,20 +44,24 @@ func (n *node) handleReady(rd *raft.Ready) error {
 		if rd.SoftState != nil {
 			s.IsLeader = rd.RaftState == raft.StateLeader
 		}
-		s.Term = max(s.Term, rd.HardState.GetTerm())
+		s.Term = max(s.Term, rd.GetTerm()) // 0 if the hard state has not changed
 	})
 
 	// A leader may write to its disk in parallel with its followers: section 10.2.1 of the Raft thesis.
 	// Any other node must first store what its messages promise.
-	var err error
+	var early, late []*raftpb.Message
 	if n.Status().IsLeader {
-		if err = n.transport.send(rd.Messages); err == nil {
-			err = n.save(rd)
-		}
-	} else if err = n.save(rd); err == nil {
-		err = n.transport.send(rd.Messages)
+		early = rd.Messages
+	} else {
+		late = rd.Messages
 	}
-	if err != nil {
+	if err := n.transport.send(early); err != nil {
+		return err
+	}
+	if err := n.save(rd); err != nil {
+		return err
+	}
+	if err := n.transport.send(late); err != nil {
 		return err
 	}
 
@@ -86,7 +90,9 @@ func (n *node) apply(entries []*raftpb.Entry) {
 // releaseReads completes the confirmed reads whose index has been applied, and keeps the others.
 func (n *node) releaseReads(confirmed []raft.ReadState) {
 	n.reads = append(n.reads, confirmed...)
-	for applied := n.Status().Applied; len(n.reads) > 0 && n.reads[0].Index <= applied; n.reads = n.reads[1:] {
+	applied := n.Status().Applied
+	for len(n.reads) > 0 && n.reads[0].Index <= applied {
 		n.complete(requestID(n.reads[0].RequestCtx), nil)
+		n.reads = n.reads[1:]
 	}
 }

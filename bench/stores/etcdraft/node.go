@@ -102,7 +102,7 @@ func (n *node) Get(ctx context.Context, key []byte) (value []byte, found bool, e
 // request has submit pass a new ID to the library, and waits until the loop completes that ID.
 func (n *node) request(ctx context.Context, submit func(id []byte) error) error {
 	var id requestID
-	binary.BigEndian.PutUint64(id[:], rand.Uint64())
+	binary.BigEndian.PutUint64(id[:], rand.Uint64()) //nolint:gosec // it is no secret
 	result := make(chan error, 1)
 	if err := n.register(id, result); err != nil {
 		return err

@@ -29,7 +29,8 @@ const queueLength = 4096
 const sendMethod = "/Raft/Send"
 
 // transport carries the messages of a node over gRPC, with the defaults of grpc-go except for the size
-// of a message.
+// of a message. A peer that returns from an outage therefore waits for grpc-go's backoff, which grows to
+// two minutes. grpc.WithConnectParams would shorten that.
 type transport struct {
 	raft   raft.Node
 	server *grpc.Server
@@ -72,7 +73,7 @@ func startTransport(h *target.Host, node raft.Node) (*transport, error) {
 func (t *transport) addPeer(h *target.Host, id uint64, addr string) error {
 	var conns [3]*grpc.ClientConn
 	for i := range conns {
-		conn, err := grpc.NewClient("passthrough:///"+addr,
+		conn, err := grpc.NewClient("passthrough:///"+addr, //nolint:forbidigo // its dialer uses no proxy
 			grpc.WithContextDialer(h.Dial), grpc.WithTransportCredentials(insecure.NewCredentials()))
 		if err != nil {
 			return err
@@ -147,7 +148,8 @@ func (t *transport) sendSnapshot(conn *grpc.ClientConn, message []byte) raft.Sna
 	if err != nil {
 		return raft.SnapshotFailure
 	}
-	if errors.Join(stream.SendMsg(wrapperspb.Bytes(message)), stream.CloseSend(), stream.RecvMsg(new(emptypb.Empty))) != nil {
+	err = errors.Join(stream.SendMsg(wrapperspb.Bytes(message)), stream.CloseSend(), stream.RecvMsg(new(emptypb.Empty)))
+	if err != nil {
 		return raft.SnapshotFailure
 	}
 	return raft.SnapshotFinish

@@ -14,7 +14,7 @@ import (
 	"raftlab/bench/target"
 )
 
-// The library has no defaults for these. They are Consul's and Nomad's.
+// The library has no defaults for these. They are Consul's.
 const (
 	rpcTimeout = 10 * time.Second
 	maxPool    = 3 // idle connections to each peer
@@ -94,7 +94,9 @@ func (n *Node) Put(_ context.Context, key, value []byte) error {
 }
 
 // Get implements target.Node. It reads as Consul's consistent mode does: a barrier, once per term,
-// applies the writes of earlier leaders, and VerifyLeader rules out a later one.
+// applies the writes of earlier leaders, and VerifyLeader checks that there is no later one. That check
+// also counts the responses to earlier heartbeats, so it can take less than a round trip, and is unsafe
+// with leadership transfers: see raftlab's findings/hashicorp-raft-verify-leader.sh.
 func (n *Node) Get(_ context.Context, key []byte) (value []byte, found bool, err error) {
 	term := n.raft.CurrentTerm()
 	if n.readableTerm.Load() != term {

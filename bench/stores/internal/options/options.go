@@ -1,5 +1,5 @@
-// Package options defines the settings of dragonboat, which raftbench-stores varies and
-// raftnode applies. The usage tag of each field documents it.
+// Package options defines the settings of dragonboat, which raftbench-stores varies and raftnode
+// applies. The usage tag of each field documents it.
 package options
 
 import "raftlab/kv/setting"
