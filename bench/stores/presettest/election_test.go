@@ -2,62 +2,50 @@ package presettest
 
 import (
 	"testing"
-	"testing/synctest"
-	"time"
 
-	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 
-	"raftlab/internal/simnet"
+	"raftlab/bench/internal/results"
 )
 
-// These tests check the two ways in which the library's elections differ from those of the preset, which therefore
-// lists no option for a timeout. Its recovery and docs/tuning.md state both.
+// These tests check the ways in which the elections of a library differ from those of its preset. The
+// presets and docs/tuning.md state them.
 
-func TestStalledDiskCausesNoElection(t *testing.T) {
-	const stall = 5 * time.Second // five times the default timeouts
-	for name, nodes := range map[string][]int{"leader": {0}, "followers": {1, 2}} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				c := startCluster(t, scenario{linkDelay: ms, fsync: ms})
-				term, start := c.leader.CurrentTerm(), time.Now()
-				for _, i := range nodes {
-					c.logs[i].stall.Store(int64(stall))
-				}
-				require.NoError(t, c.leader.Apply(nil, 0).Error())
-				assert.Greater(t, time.Since(start), stall)
-
-				time.Sleep(stall)
-				assert.Equal(t, raft.Leader, c.leader.State())
-				assert.Equal(t, term, c.leader.CurrentTerm())
-			})
-		})
-	}
+// holdsElection reports whether the events cause an election. The same node may win it again, but it has
+// then failed the puts that were waiting.
+func holdsElection(t *testing.T, subject, events string) bool {
+	t.Helper()
+	const load = " --link-delay 5ms --disk-delay 1ms -c 8 --keys 10 --warmup 1s -d 12s"
+	trial := simulate(t, 1, subject+load, events)[0]
+	_, failed := trial.Counts(results.AllOperations)
+	return trial.LeaderChangedInWindow() || failed > 0
 }
 
+// The stalls last five times the default timeouts.
+func TestStalledDiskCausesNoElectionInHashicorp(t *testing.T) {
+	const leader = "stall-disk leader at 1s for 5s"
+	assert.False(t, holdsElection(t, hashicorpTarget, leader))
+	assert.False(t, holdsElection(t, hashicorpTarget, "stall-disk 2 at 1s for 5s; stall-disk 3 at 1s for 5s"))
+	assert.True(t, holdsElection(t, hashicorpPreset, leader))
+}
+
+// The partitions end before a follower's timeout of 4 s, so only the lease can depose the leader.
 func TestPartitionedLeaderStepsDownAfterItsLease(t *testing.T) {
-	for _, lease := range []time.Duration{raft.DefaultConfig().LeaderLeaseTimeout, 2 * time.Second} {
-		t.Run(lease.String(), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				c := startCluster(t, scenario{linkDelay: ms, fsync: ms, timeout: 4 * time.Second, lease: lease})
-				require.NoError(t, c.leader.Apply(nil, 0).Error())
-				for _, host := range hosts[1:] {
-					c.network.SetLinks(simnet.Link{Partitioned: true},
-						simnet.Route{From: hosts[0], To: host}, simnet.Route{From: host, To: hosts[0]})
-				}
+	const (
+		shortLease = hashicorpTarget + " --set heartbeat-timeout=4s --set leader-lease-timeout=500ms"
+		longLease  = hashicorpTarget + " --set heartbeat-timeout=4s --set leader-lease-timeout=2s"
+	)
+	assert.False(t, holdsElection(t, shortLease, "partition leader at 1s for 400ms"))
+	assert.True(t, holdsElection(t, shortLease, "partition leader at 1s for 600ms"))
+	assert.False(t, holdsElection(t, longLease, "partition leader at 1s for 1800ms"))
+	assert.True(t, holdsElection(t, longLease, "partition leader at 1s for 2200ms"))
+	assert.False(t, holdsElection(t, hashicorpPreset+" --election-ticks 40", "partition leader at 1s for 2200ms"))
+}
 
-				start := time.Now()
-				for c.leader.State() == raft.Leader && time.Since(start) < time.Minute {
-					time.Sleep(10 * ms)
-				}
-				t.Logf("stepped down after %v", time.Since(start))
-				assert.InEpsilon(t, lease, time.Since(start), 0.1)
-
-				// The cluster comes to rest before it is shut down.
-				c.network.Heal()
-				time.Sleep(time.Minute)
-			})
-		})
-	}
+// raftkv cannot turn PreVote off.
+func TestReturningFollowerDeposesTheLeaderWithoutPreVote(t *testing.T) {
+	const partition = "partition follower at 1s for 5s"
+	assert.True(t, holdsElection(t, etcdRaftTarget, partition))
+	assert.False(t, holdsElection(t, etcdRaftTarget+" --set pre-vote=true", partition))
+	assert.False(t, holdsElection(t, etcdRaftPreset, partition))
 }

@@ -1,121 +1,74 @@
-// Package presettest compares the preset hashicorp-raft with the library itself. Both run in virtual
-// time on the same links, and computing takes no time. This prints the figures for the library in
-// docs/accuracy.md:
-//
-//	go test -C bench/stores ./presettest -v -all
+// Package presettest compares the presets hashicorp-raft and etcd-raft with their real targets. Both
+// sides run in virtual time on the same links and disks, and computing takes no time. `make accuracy`
+// writes such a comparison into docs/accuracy.md.
 package presettest
 
 import (
-	"bytes"
-	"encoding/json"
-	"flag"
 	"fmt"
-	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/raftbench"
+	"raftlab/bench/stores/internal/storestest"
 )
-
-var measuresAll = flag.Bool("all", false, "also measure the loads that are not checked, and log their results")
 
 const (
-	us = time.Microsecond
-	ms = time.Millisecond
+	hashicorpTarget = "--target hashicorp"
+	hashicorpPreset = "--preset hashicorp-raft"
+	etcdRaftTarget  = "--target etcd-raft"
+	etcdRaftPreset  = "--preset etcd-raft"
 )
 
-// scenario is a cluster of three nodes and its load of puts.
-type scenario struct {
-	linkDelay, fsync time.Duration
-	followerFsync    time.Duration // 0 for that of the leader
-	fsyncP99         time.Duration // of all nodes; 0 for constant fsyncs
-	seed             uint64        // of the library's fsyncs
-	clients, rate    int           // of a closed or an open loop
-	// These limit the entries per append and the appends in flight. With 0, the library and the preset
-	// each keep their own default.
-	entries, inflight int
-	warmup, duration  time.Duration
-	// These are the library's HeartbeatTimeout and ElectionTimeout, and its LeaderLeaseTimeout, or 0 for
-	// their defaults. The preset has no equivalent.
-	timeout, lease time.Duration
-}
-
-// flags returns the flags of raftbench for the cluster and the load.
-func (s scenario) flags() string {
-	flags := fmt.Sprintf("--link-delay %v --disk-delay %v", s.linkDelay, s.fsync)
-	if s.followerFsync > 0 {
-		flags += fmt.Sprintf(" --disk-delay@2+3 %v", s.followerFsync)
-	}
-	if s.fsyncP99 > 0 {
-		flags += fmt.Sprintf(" --disk-delay-p99 %v", s.fsyncP99)
-	}
-	if s.rate > 0 {
-		flags += fmt.Sprintf(" --rate %d", s.rate)
-	} else {
-		flags += fmt.Sprintf(" --clients %d", s.clients)
-	}
-	if s.entries > 0 {
-		flags += fmt.Sprintf(" --append-count %d --batch-count %d", s.entries, s.entries)
-	}
-	if s.inflight > 0 {
-		flags += fmt.Sprintf(" --inflight-messages %d", s.inflight)
-	}
-	return flags
-}
-
-type measurement struct {
-	throughput float64 // in ops/s
-	p99        time.Duration
-}
-
-// measurePreset runs a scenario on raftkv, through the command line.
-func measurePreset(t *testing.T, s scenario) measurement {
+// simulate returns the trials of a load. The libraries make random choices that the seed does not decide.
+func simulate(t *testing.T, repetitions int, flags, events string) []*results.Trial {
 	t.Helper()
-	const command = "raftbench run --preset hashicorp-raft --topology simulated --cores 0 --keys 100 --seed 1"
-	args := strings.Fields(fmt.Sprintf("%s %s --warmup %v --duration %v", command, s.flags(), s.warmup, s.duration))
-	args = append(args, "--format", "json", "--out", filepath.Join(t.TempDir(), "run"))
-	var stdout, stderr bytes.Buffer
-	require.Zero(t, raftbench.Run(t.Context(), args, &stdout, &stderr), &stderr)
+	const common = "--topology simulated --cores 0 --storage wal --seed 1"
+	trials := storestest.Trials(t, fmt.Sprintf("%s --repetitions %d %s", common, repetitions, flags), events)
+	require.Len(t, trials, repetitions)
+	return trials
+}
 
-	var summary answer.Summary
-	require.NoError(t, json.Unmarshal(stdout.Bytes(), &summary))
-	require.Len(t, summary.Variants, 1)
-	metrics := summary.Variants[0].Metrics
-	return measurement{
-		throughput: metrics[results.MetricThroughput].Center,
-		p99:        time.Duration(metrics[results.MetricP99].Center),
+// median returns the median of a metric, which every trial must have measured.
+func median(t *testing.T, metric string, trials []*results.Trial) float64 {
+	t.Helper()
+	var values []float64
+	for _, trial := range trials {
+		require.Equal(t, results.OutcomeOK, trial.Outcome, trial.Problem)
+		require.False(t, trial.Censored(metric), "%s is only a bound", metric)
+		value, ok := results.MetricByKey(metric).Value(trial)
+		require.True(t, ok, "a trial has no %s", metric)
+		values = append(values, value)
 	}
+	slices.Sort(values)
+	t.Logf("%s: %.4g", metric, values)
+	return (values[(len(values)-1)/2] + values[len(values)/2]) / 2
+}
+
+func p99(t *testing.T, repetitions int, flags string) time.Duration {
+	t.Helper()
+	return time.Duration(median(t, results.MetricP99, simulate(t, repetitions, "--keys 100 "+flags, "")))
 }
 
 // A follower that syncs each append more slowly than the leader sends them queues as many as may be in
 // flight. With a limit of 2, the appends grow instead.
 func TestTwoAppendsInFlightWinWithSlowerFollowers(t *testing.T) {
 	// The queue grows by a tenth of the time, so it is full after 2.8 s.
-	shallow := scenario{
-		linkDelay: 250 * us, fsync: 2 * ms, followerFsync: 2200 * us, rate: 2000, warmup: 4 * time.Second,
-		duration: time.Second,
-	}
-	deep := shallow
-	deep.inflight = 128
-	fullQueue := time.Duration(deep.inflight) * deep.followerFsync
-
-	for name, measure := range map[string]func(*testing.T, scenario) measurement{
-		"library": measureLibrary,
-		"preset":  measurePreset,
+	const (
+		load      = " --link-delay 250us --disk-delay 2ms --disk-delay@2+3 2200us --rate 2000 --warmup 4s -d 1s"
+		fullQueue = 128 * 2200 * time.Microsecond
+	)
+	for subject, deep := range map[string]string{
+		hashicorpTarget: " --set max-rpcs-in-flight=128",
+		hashicorpPreset: " --inflight-messages 128",
 	} {
-		t.Run(name, func(t *testing.T) {
-			deepP99 := measure(t, deep).p99
-			shallowP99 := measure(t, shallow).p99
-			t.Logf("p99: %v with 128 in flight, %v with 2", deepP99, shallowP99)
+		t.Run(subject, func(t *testing.T) {
+			deepP99 := p99(t, 1, subject+load+deep)
 			assert.InEpsilon(t, fullQueue, deepP99, 0.2)
-			assert.Less(t, shallowP99, deepP99/4)
+			assert.Less(t, p99(t, 1, subject+load), deepP99/4)
 		})
 	}
 }
@@ -123,63 +76,51 @@ func TestTwoAppendsInFlightWinWithSlowerFollowers(t *testing.T) {
 // If fsyncs vary, a follower falls behind now and then. With 128 appends in flight, it syncs its backlog one
 // append at a time, and no faster than the leader adds to it.
 func TestTwoAppendsInFlightWinIfFsyncsVary(t *testing.T) {
-	if !*measuresAll {
-		t.Skip("it measures 36 loads; use -all")
-	}
-	const seeds = 9
-	medianP99 := func(fsyncP99 time.Duration, inflight int) time.Duration {
-		s := scenario{
-			linkDelay: 500 * us, fsync: 4 * ms, fsyncP99: fsyncP99, rate: 500, inflight: inflight,
-			warmup: 2 * time.Second, duration: 20 * time.Second,
-		}
-		var p99s []time.Duration
-		for s.seed = range seeds {
-			p99s = append(p99s, measureLibrary(t, s).p99.Round(100*us))
-		}
-		slices.Sort(p99s)
-		t.Logf("%s: p99s of %v", s.flags(), p99s)
-		return p99s[seeds/2]
-	}
-	assert.Less(t, medianP99(12*ms, 2), medianP99(12*ms, 128))
-	assert.InEpsilon(t, medianP99(0, 2), medianP99(0, 128), 0.15, "constant fsyncs hide the difference")
+	const (
+		constant = hashicorpTarget + " --link-delay 500us --disk-delay 4ms --rate 500 --warmup 2s -d 20s"
+		varying  = constant + " --disk-delay-p99 12ms"
+		deep     = " --set max-rpcs-in-flight=128"
+	)
+	assert.Less(t, p99(t, 4, varying), p99(t, 4, varying+deep))
+	assert.InEpsilon(t, p99(t, 1, constant), p99(t, 1, constant+deep), 0.15, "constant fsyncs hide the difference")
 }
 
-// The library makes random choices that have no seed. So only those loads are checked in which a
-// limit determines the throughput, whether or not the clients move in step.
+// In these loads, a limit determines the throughput, whether or not the clients move in step.
 func TestClosedLoops(t *testing.T) {
-	checked := []scenario{
-		{linkDelay: 50 * us, fsync: 4 * ms, clients: 128, entries: 1}, // an fsync for each append
-		{linkDelay: 50 * us, fsync: 4 * ms, clients: 128, entries: 8},
-		{linkDelay: 20 * ms, fsync: 10 * ms, clients: 1},   // two fsyncs and a round trip
-		{linkDelay: 20 * ms, fsync: 10 * ms, clients: 256}, // two full appends in flight
+	const (
+		near = " --link-delay 50us --disk-delay 4ms --warmup 1s -d 2s"
+		far  = " --link-delay 20ms --disk-delay 10ms --warmup 2s -d 4s"
+	)
+	for _, tc := range []struct{ name, load, target, preset string }{
+		{
+			name: "hashicorp/an fsync for each entry", load: near + " -c 128",
+			target: hashicorpTarget + " --set max-append-entries=1",
+			preset: hashicorpPreset + " --append-count 1 --batch-count 1",
+		},
+		{
+			name: "hashicorp/an fsync for eight entries", load: near + " -c 128",
+			target: hashicorpTarget + " --set max-append-entries=8",
+			preset: hashicorpPreset + " --append-count 8 --batch-count 8",
+		},
+		{
+			name: "hashicorp/two fsyncs and a round trip", load: far + " -c 1",
+			target: hashicorpTarget, preset: hashicorpPreset,
+		},
+		{
+			name: "hashicorp/two full appends in flight", load: far + " -c 256",
+			target: hashicorpTarget, preset: hashicorpPreset,
+		},
+		{name: "etcd-raft/an fsync and a round trip", load: far + " -c 1", target: etcdRaftTarget, preset: etcdRaftPreset},
+		{
+			name: "etcd-raft/full links", load: far + " -c 32 --value-size 16KiB --link-bandwidth 2MB/s",
+			target: etcdRaftTarget, preset: etcdRaftPreset,
+		},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			throughput := func(subject string) float64 {
+				return median(t, results.MetricThroughput, simulate(t, 1, subject+tc.load+" --keys 100", ""))
+			}
+			assert.InEpsilon(t, throughput(tc.target), throughput(tc.preset), 0.15)
+		})
 	}
-	others := []scenario{
-		{linkDelay: 50 * us, fsync: 4 * ms, clients: 128, entries: 128},
-		{linkDelay: 250 * us, fsync: 4 * ms, clients: 32},
-		{linkDelay: 250 * us, fsync: 4 * ms, clients: 32, inflight: 128},
-		{linkDelay: 20 * ms, fsync: 10 * ms, clients: 16},
-		{linkDelay: 20 * ms, fsync: 10 * ms, clients: 1024, inflight: 22},
-		{linkDelay: 75 * ms, fsync: ms, clients: 1},
-		{linkDelay: 75 * ms, fsync: ms, clients: 16},
-	}
-	for _, s := range checked {
-		t.Run(s.flags(), func(t *testing.T) { assert.InDelta(t, 1, throughputRatio(t, s), 0.15) })
-	}
-	if *measuresAll {
-		for _, s := range others {
-			t.Run(s.flags(), func(t *testing.T) { throughputRatio(t, s) })
-		}
-	}
-}
-
-// throughputRatio measures a closed loop, and returns the preset's throughput divided by the library's.
-func throughputRatio(t *testing.T, s scenario) float64 {
-	t.Helper()
-	loneWrite := 2*s.fsync + 2*s.linkDelay
-	s.warmup = max(time.Second, 30*loneWrite)
-	s.duration = 2 * s.warmup
-	library := measureLibrary(t, s).throughput
-	preset := measurePreset(t, s).throughput
-	t.Logf("ops/s: %.1f for the library, %.1f for the preset (%+.0f%%)", library, preset, 100*(preset/library-1))
-	return preset / library
 }

@@ -1,9 +1,11 @@
 # raftkv as a service of your own on go.etcd.io/raft 3.7.0 and grpc-go
 #
 # The library leaves its limits, its loop and its transport to you. These values are those of etcd's
-# contrib/raftexample, and grpc-go's defaults. For the etcd server, use the preset etcd. These things
-# differ:
+# contrib/raftexample, and grpc-go's defaults. For the etcd server, use the preset etcd.
+# docs/accuracy.md compares this one with a real service. These things differ:
 # - The CPU cost is raftkv's.
+# - With slow fsyncs and many clients, the real service has about a quarter less throughput.
+# - A node that restarts waits for grpc-go to reconnect, whose default backoff grows to two minutes.
 # - raftexample sends its messages only after its fsync. If you do too, a write takes one fsync longer.
 # - raftexample leaves MaxInflightBytes unlimited, and PreVote and CheckQuorum off. raftkv keeps its
 #   inflight-bytes, and turns both on.
