@@ -67,6 +67,7 @@ func startNode(h *target.Host) (target.Node, error) {
 	}
 	cfg.ID = uint64(h.ID)
 	cfg.Storage = n.storage
+	cfg.Applied = n.snapshotIndex // the log retains older entries, which the library would deliver again
 	cfg.Logger = &raft.DefaultLogger{Logger: log.New(os.Stderr, fmt.Sprintf("node %d ", h.ID), log.Lmicroseconds)}
 	n.raft = raft.RestartNode(cfg)
 	if n.transport, err = startTransport(h, n.raft); err != nil {

@@ -38,7 +38,7 @@ func (n *node) openStorage() error {
 	if err != nil {
 		return err
 	}
-	return n.restore(snapshot) // the library delivers the later entries again
+	return n.restore(snapshot)
 }
 
 // newStorage returns a storage whose snapshot lists the members, as RawNode.Bootstrap recommends.
