@@ -37,8 +37,8 @@ func TestHostedTargetsAreCorrectUnderFaults(t *testing.T) {
 	const (
 		load = " --verify --storage wal --link-delay 1ms --disk-delay 1ms --op mixed --rate 200 --keys 20" +
 			" --repetitions 1 --warmup 200ms -d 9s"
-		events = "kill follower at 200ms; restart killed at 1s; reconnect at 1500ms; kill leader at 2s; " +
-			"restart killed at 3s; partition leader at 4s for 1s; stall-disk leader at 6s for 1s; " +
+		events = "reconnect at 500ms; kill follower at 1s; restart killed at 1500ms; kill leader at 2500ms; " +
+			"restart killed at 3500ms; partition leader at 4500ms for 1s; stall-disk leader at 6s for 1s; " +
 			"partition follower at 7s for 1s"
 	)
 	for _, subject := range []string{

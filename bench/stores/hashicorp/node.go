@@ -6,18 +6,11 @@ import (
 	"fmt"
 	"strconv"
 	"sync/atomic"
-	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
 	"raftlab/bench/target"
-)
-
-// The library has no defaults for these. They are Consul's.
-const (
-	rpcTimeout = 10 * time.Second
-	maxPool    = 3 // idle connections to each peer
 )
 
 // Storage holds the stores that raft.NewRaft takes.
@@ -30,7 +23,7 @@ type Storage struct {
 // Node implements target.Node and target.Hasher. It is safe for concurrent use.
 type Node struct {
 	raft      *raft.Raft
-	transport *raft.NetworkTransport
+	transport *transport
 	logger    hclog.Logger
 	state     *stateMachine
 
@@ -54,13 +47,7 @@ func Open(s *Settings, id int, peers []string, stream raft.StreamLayer, storage 
 	cfg.Logger = hclog.New(&hclog.LoggerOptions{Name: fmt.Sprint("node ", id), Level: hclog.Info})
 
 	n := &Node{logger: cfg.Logger, state: newStateMachine()}
-	n.transport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream:          stream,
-		MaxPool:         maxPool,
-		MaxRPCsInFlight: s.MaxRPCsInFlight,
-		Timeout:         rpcTimeout,
-		Logger:          cfg.Logger,
-	})
+	n.transport = newTransport(stream, s.MaxRPCsInFlight, cfg.Logger)
 	n.raft, err = raft.NewRaft(cfg, n.state, storage.Logs, storage.Stable, storage.Snapshots, n.transport)
 	if err != nil {
 		return nil, errors.Join(err, n.transport.Close())
@@ -129,7 +116,9 @@ func (n *Node) Hash() (applied uint64, hash []byte) { return n.state.hash() }
 
 // Stop implements target.Node.
 func (n *Node) Stop() {
-	if err := n.raft.Shutdown().Error(); err != nil { // this also closes the transport's listener
+	shutdown := n.raft.Shutdown()
+	n.transport.closePipelines()
+	if err := shutdown.Error(); err != nil { // this also closes the transport's listener
 		n.logger.Error("failed to shut down", "error", err)
 	}
 	n.transport.CloseStreams()
