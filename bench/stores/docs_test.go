@@ -23,7 +23,7 @@ func codeBlock(t *testing.T, heading, language string) string {
 	require.NoError(t, err)
 	page, err := os.ReadFile(filepath.Join(root, "docs", "libraries.md"))
 	require.NoError(t, err)
-	match := regexp.MustCompile("(?s)\n### " + heading + "\n.*?```" + language + "\n(.*?)\n```").FindSubmatch(page)
+	match := regexp.MustCompile("(?s)\n###? " + heading + "\n.*?```" + language + "\n(.*?)\n```").FindSubmatch(page)
 	require.NotNil(t, match, heading)
 	if language == "sh" {
 		root = printable.ShellQuote(root)
@@ -31,16 +31,22 @@ func codeBlock(t *testing.T, heading, language string) string {
 	return strings.ReplaceAll(string(match[1]), "/path/to/raftlab", root)
 }
 
+// runScript runs documented commands in dir, and returns their output.
+func runScript(t *testing.T, dir, commands string) string {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), "sh", "-ec", commands)
+	cmd.Dir = dir
+	output, err := cmd.CombinedOutput()
+	require.NoError(t, err, "%s", output)
+	return string(output)
+}
+
 // runCommands runs documented commands in dir. The last is a benchmark, which it shortens and returns.
 func runCommands(t *testing.T, dir, commands string) *results.Run {
 	t.Helper()
 	out := filepath.Join(t.TempDir(), "run")
 	commands += " --clients 4 --repetitions 1 --warmup 100ms --duration 1s --out " + printable.ShellQuote(out)
-	cmd := exec.CommandContext(t.Context(), "sh", "-exc", commands)
-	cmd.Dir = dir
-	output, err := cmd.CombinedOutput()
-	require.NoError(t, err, "%s", output)
-	assert.Regexp(t, `Read-back: .* 0 lost`, string(output))
+	assert.Regexp(t, `Read-back: .* 0 lost`, runScript(t, dir, commands))
 
 	run, err := rundir.Read(out)
 	require.NoError(t, err)
@@ -60,8 +66,18 @@ func TestDocumentedSettings(t *testing.T) {
 	assert.Contains(t, strings.Join(profiles, " "), "/leader/cpu.pb.gz")
 }
 
-func TestDocumentedStore(t *testing.T) {
+func TestDocumentedRealLibrary(t *testing.T) {
+	out := printable.ShellQuote(filepath.Join(t.TempDir(), "run"))
+	output := runScript(t, "../..", codeBlock(t, "Run the real library", "sh")+" --out "+out)
+	assert.Contains(t, output, "pre-vote=true")
+}
+
+// The copy of an adapter builds in a module of its own, and two of its runs can be compared.
+func TestDocumentedAdapter(t *testing.T) {
+	const heading = "Build it and run it"
 	dir := t.TempDir()
-	require.NoError(t, os.WriteFile(filepath.Join(dir, "main.go"), []byte(codeBlock(t, "Add a store", "go")), 0o600))
-	runCommands(t, dir, codeBlock(t, "Add a store", "sh")+" --no-profiles")
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "main.go"), []byte(codeBlock(t, heading, "go")), 0o600))
+	output := runScript(t, dir, codeBlock(t, heading, "sh")+" --repetitions 1 --warmup 500ms --duration 1s")
+	assert.Regexp(t, `Read-back: .* 0 lost`, output)
+	runScript(t, dir, codeBlock(t, "Compare two builds", "sh"))
 }

@@ -4,6 +4,9 @@ import (
 	"context"
 	"go/build"
 	"net"
+	"os"
+	"path/filepath"
+	"regexp"
 	"runtime"
 	"strings"
 	"sync"
@@ -41,6 +44,7 @@ func TestHostedTargetsAreCorrectUnderFaults(t *testing.T) {
 			"restart killed at 3500ms; partition leader at 4500ms for 1s; stall-disk leader at 6s for 1s; " +
 			"partition follower at 7s for 1s"
 	)
+	installedSnapshot := regexp.MustCompile("Installed remote snapshot|restored snapshot")
 	for _, subject := range []string{
 		"hashicorp --set heartbeat-timeout=300ms --set snapshot-interval=100ms --set snapshot-threshold=10" +
 			" --set trailing-logs=5",
@@ -49,13 +53,20 @@ func TestHostedTargetsAreCorrectUnderFaults(t *testing.T) {
 		for _, topology := range []string{"simulated --cores 0", "in-process"} {
 			t.Run(strings.Fields(subject)[0]+"/"+strings.Fields(topology)[0], func(t *testing.T) {
 				t.Parallel()
-				for _, trial := range storestest.Trials(t, "--target "+subject+" --topology "+topology+load, events) {
-					assert.Empty(t, trial.Violations)
-					assert.Positive(t, trial.VerifiedKeys)
-					require.NotNil(t, trial.Histories)
-					assert.Positive(t, trial.Histories.Operations)
-					require.NotNil(t, trial.Replicas)
-					assert.Len(t, trial.Replicas.Compared, 3)
+				dir, trials := storestest.Run(t, "--target "+subject+" --topology "+topology+load, events)
+				trial := trials[len(trials)-1]
+				assert.Empty(t, trial.Violations)
+				assert.Positive(t, trial.VerifiedKeys)
+				require.NotNil(t, trial.Histories)
+				assert.Positive(t, trial.Histories.Operations)
+				require.NotNil(t, trial.Replicas)
+				assert.Len(t, trial.Replicas.Compared, 3)
+
+				require.Len(t, trial.Logs, 1)
+				log, err := os.ReadFile(filepath.Join(dir, trial.Logs[0]))
+				require.NoError(t, err)
+				if topology != "in-process" { // where a slow machine may write too little
+					assert.True(t, installedSnapshot.Match(log), "no node has caught up by a snapshot")
 				}
 			})
 		}
@@ -64,7 +75,7 @@ func TestHostedTargetsAreCorrectUnderFaults(t *testing.T) {
 
 // Too many calls of VerifyLeader during an fsync would make hashicorp/raft stop the virtual clock.
 func TestHashicorpServesManyGetsBesidePuts(t *testing.T) {
-	storestest.Trials(t, "--target hashicorp --topology simulated --cores 0 --verify --storage wal --link-delay 5ms "+
+	storestest.Run(t, "--target hashicorp --topology simulated --cores 0 --verify --storage wal --link-delay 5ms "+
 		"--disk-delay 20ms --op mixed --read-ratio 0.9 -c 512 --keys 1000 --warmup 200ms -d 1s", "")
 }
 

@@ -27,7 +27,7 @@ const (
 func simulate(t *testing.T, repetitions int, flags, events string) []*results.Trial {
 	t.Helper()
 	const common = "--topology simulated --cores 0 --storage wal --seed 1"
-	trials := storestest.Trials(t, fmt.Sprintf("%s --repetitions %d %s", common, repetitions, flags), events)
+	_, trials := storestest.Run(t, fmt.Sprintf("%s --repetitions %d %s", common, repetitions, flags), events)
 	require.Len(t, trials, repetitions)
 	return trials
 }

@@ -30,14 +30,14 @@ func Try(t *testing.T, flags, events string) (dir, output string, err error) {
 	return dir, string(text), err
 }
 
-// Trials is like [Try], but returns the measured trials. It fails the test unless the run succeeds.
-func Trials(t *testing.T, flags, events string) []*results.Trial {
+// Run is like [Try], but returns the measured trials. It fails the test unless the run succeeds.
+func Run(t *testing.T, flags, events string) (dir string, trials []*results.Trial) {
 	t.Helper()
 	dir, output, err := Try(t, flags, events)
 	require.NoError(t, err, "%s: %s", flags, output)
 	run, err := rundir.Read(dir)
 	require.NoError(t, err)
-	trials := run.TrialsOf("", results.TrialMeasured)
+	trials = run.TrialsOf("", results.TrialMeasured)
 	require.NotEmpty(t, trials)
-	return trials
+	return dir, trials
 }

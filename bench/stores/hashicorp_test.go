@@ -1,0 +1,26 @@
+package main
+
+import (
+	"fmt"
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/hashicorp/raft"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/stores/hashicorp"
+	"raftlab/kv/setting"
+)
+
+func TestHashicorpHasTheDefaultsOfItsLibrary(t *testing.T) {
+	library := reflect.ValueOf(*raft.DefaultConfig())
+	for _, s := range setting.List(hashicorp.System().Settings) {
+		if field, ok := strings.CutPrefix(s.Source, "raft.Config."); ok && !s.AllowsAuto {
+			want, _ := setting.Lookup(new(hashicorp.Settings), s.Name)
+			require.NoError(t, want.Set(fmt.Sprint(library.FieldByName(field))))
+			assert.Equal(t, want.String(), s.String(), s.Name)
+		}
+	}
+}
