@@ -106,8 +106,8 @@ type Config struct {
 	// provides it for target.System.StartNode.
 	//
 	// Of the settings of Node, only storage and those of the hardware apply. Any node may win the first election.
-	// [Cluster.Status] has only the role, the term, the applied index and the counters of the hardware. The cluster has
-	// no client, and its members cannot change.
+	// [Cluster.Status] has only the role, the term, the applied index, and the counters of elections and of the
+	// hardware. The cluster has no client, and its members cannot change.
 	StartHosted func(h *host.Host, dir string) (Hosted, error) `json:"-"`
 }
 

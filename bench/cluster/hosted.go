@@ -39,6 +39,9 @@ type hostedNode struct {
 	code     Hosted
 	stopOnce sync.Once
 	stopped  chan struct{} // closed when code.Stop has returned
+
+	mu       sync.Mutex
+	ledTerms map[uint64]bool // in which its status has said that it leads
 }
 
 // bootstrapHosted starts hosted nodes, which form their cluster themselves, and waits for a leader.
@@ -118,7 +121,7 @@ func (c *Cluster) startHosted(ctx context.Context, h *host.Host) (*Node, error) 
 		}
 		return nil, fmt.Errorf("node %d did not start: %w", id, err)
 	}
-	hosted := &hostedNode{host: h, code: code, stopped: make(chan struct{})}
+	hosted := &hostedNode{host: h, code: code, stopped: make(chan struct{}), ledTerms: map[uint64]bool{}}
 	return &Node{ID: id, Addr: h.Addr(), PeerAddr: h.Addr(), hosted: hosted, cpu: h.CPU()}, nil
 }
 
@@ -183,11 +186,22 @@ func (n *hostedNode) status(ctx context.Context) (*clusterv1.StatusResponse, err
 		if isLeader {
 			st.Role = clusterv1.Role_ROLE_LEADER
 		}
+		st.Counters["elections_won"] = n.countElections(isLeader, term)
 		for _, id := range n.peers() {
 			st.Transport = append(st.Transport, &clusterv1.PeerTransport{Id: id, Counters: n.host.LinkCounters(int(id))})
 		}
 		return st, nil
 	})
+}
+
+// countElections returns the number of terms in which the node has been seen to lead, including its current state.
+func (n *hostedNode) countElections(isLeader bool, term uint64) uint64 {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if isLeader {
+		n.ledTerms[term] = true
+	}
+	return uint64(len(n.ledTerms))
 }
 
 func (n *hostedNode) state(ctx context.Context, withHash bool) (State, error) {

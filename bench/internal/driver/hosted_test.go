@@ -88,6 +88,7 @@ func TestHostedNodesHaveTheirHardware(t *testing.T) {
 // script decides what scripted nodes do, and records what they were asked.
 type script struct {
 	leader   atomic.Int64
+	term     atomic.Uint64
 	stopTime time.Duration
 
 	mu       sync.Mutex
@@ -131,7 +132,7 @@ func (n scriptedNode) Get(ctx context.Context, _ []byte) ([]byte, bool, error) {
 }
 
 func (n scriptedNode) Status() target.Status {
-	return target.Status{IsLeader: n.leader.Load() == int64(n.id)}
+	return target.Status{IsLeader: n.leader.Load() == int64(n.id), Term: n.term.Load()}
 }
 
 func (n scriptedNode) Stop() {
@@ -165,6 +166,25 @@ func TestDirectClientFollowsTheLeader(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		assert.ErrorIs(t, s.Direct.Put(ctx, nil, nil), context.DeadlineExceeded)
+	})
+}
+
+// The lab would otherwise miss an election that the leader wins again.
+func TestTermsCountAsElections(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var sc script
+		sc.leader.Store(1)
+		s, err := startHosted(t, sc.system(nil), cluster.Config{})
+		require.NoError(t, err)
+		electionsOf := func(id uint64) uint64 {
+			o, err := s.Observe(t.Context(), s.Cluster.Node(id))
+			require.NoError(t, err)
+			return o.Counters[results.CounterElections]
+		}
+		assert.EqualValues(t, 1, electionsOf(1))
+		sc.term.Store(5)
+		assert.EqualValues(t, 2, electionsOf(1))
+		assert.Zero(t, electionsOf(2))
 	})
 }
 
