@@ -72,6 +72,23 @@ func TestDocumentedRealLibrary(t *testing.T) {
 	assert.Contains(t, output, "pre-vote=true")
 }
 
+// The example of package target is a whole program, but for its name.
+func TestExampleOfProcesses(t *testing.T) {
+	example, err := os.ReadFile("../target/example_test.go")
+	require.NoError(t, err)
+	program := strings.NewReplacer("package target_test", "package main", "Example_processes", "main")
+	dir := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "main.go"), []byte(program.Replace(string(example))), 0o600))
+	root, err := filepath.Abs("../..")
+	require.NoError(t, err)
+	t.Setenv("PATH", filepath.Join(root, "bin")+string(filepath.ListSeparator)+os.Getenv("PATH"))
+	runCommands(t, dir, `go mod init mybench
+		go mod edit -require=raftlab@v0.0.0 -replace=raftlab=`+printable.ShellQuote(root)+`
+		go mod tidy
+		go build
+		./mybench run --target mystore --nodes 1 --vary batch=1,64 --no-profiles`)
+}
+
 // The copy of an adapter builds in a module of its own, and two of its runs can be compared.
 func TestDocumentedAdapter(t *testing.T) {
 	const heading = "Build it and run it"
@@ -79,5 +96,6 @@ func TestDocumentedAdapter(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "main.go"), []byte(codeBlock(t, heading, "go")), 0o600))
 	output := runScript(t, dir, codeBlock(t, heading, "sh")+" --repetitions 1 --warmup 500ms --duration 1s")
 	assert.Regexp(t, `Read-back: .* 0 lost`, output)
-	runScript(t, dir, codeBlock(t, "Compare two builds", "sh"))
+	assert.Regexp(t, `same\s+state\s+hash`, runScript(t, dir, codeBlock(t, "Check it", "sh")))
+	assert.Contains(t, runScript(t, dir, codeBlock(t, "Compare two builds", "sh")), "equivalent")
 }
