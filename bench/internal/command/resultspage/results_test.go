@@ -26,6 +26,7 @@ func experimentOf(t *testing.T, script, run string) *experiment.Experiment {
 		targets := experiment.NewRegistry()
 		settings := &struct {
 			DirectGet   bool   `setting:"direct-get" usage:"any replica serves a get"`
+			BatchApply  bool   `setting:"batch-apply-ch" usage:"the leader batches writes"`
 			Consistency string `setting:"consistency" usage:"consistency of gets"`
 		}{}
 		for _, name := range []string{"etcd", "nats", "hashicorp", "dragonboat"} {
