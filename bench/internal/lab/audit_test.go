@@ -110,7 +110,7 @@ func TestAuditTrial(t *testing.T) {
 				NodeResult: results.NodeResult{Counters: map[string]uint64{}},
 				LoadResult: results.LoadResult{Errors: 1, ErrorsByCode: map[string]uint64{"Unknown": 1}},
 			},
-			want: "operations failed: Unknown, such as a bug",
+			want: `operations failed, for example with "a bug"`,
 		},
 		"errors in short slices": {
 			seen:        results.Trial{NodeResult: results.NodeResult{Counters: map[string]uint64{}}},
