@@ -169,7 +169,7 @@ func (n *hostedNode) awaitStop(ctx context.Context) error {
 
 // status returns the parts of raftkv's status that the node's code and its host can tell.
 func (n *hostedNode) status(ctx context.Context) (*clusterv1.StatusResponse, error) {
-	if isDone(n.host.Done()) {
+	if !n.host.IsAlive() {
 		return nil, host.ErrRefused
 	}
 	ctx, cancel := context.WithTimeout(ctx, hostedPatience)

@@ -36,8 +36,9 @@ type Host struct {
 // Node is a running member of a replicated key-value store. It is experimental, and may change in any release. Its
 // methods must be safe for concurrent use.
 //
-// The lab's clients call the node whose status says that it leads. After an error, they look for the leader again.
-// They repeat a get, but never a put, whose outcome they record as unknown.
+// The lab's clients call the node whose status says that it leads. They look for the leader again after an error,
+// and stop waiting for a node once another leads in a later term. They then repeat a get, but never a put, whose
+// outcome they record as unknown.
 type Node interface {
 	// Put returns once the write is committed. It may retain key and value, and need not return when ctx is done.
 	Put(ctx context.Context, key, value []byte) error

@@ -18,25 +18,29 @@ var (
 	ErrRefused = errors.New("the node is not running")
 	// ErrReset means that a host was killed before it had responded to a request.
 	ErrReset = errors.New("the node was killed before it responded")
+	// ErrAbandoned means that [Host.AbandonCalls] has ended the wait for a response.
+	ErrAbandoned = errors.New("the node was replaced before it responded")
 )
 
 // Call sends a client's request to a host, and returns the response. It costs no RPC: after the client's delay,
 // handle runs on the host in a goroutine of its own. The payload that handle returns shares the host's interface
 // with its connections.
 //
-// The error is [ErrRefused], [ErrReset] or that of ctx. With the last two, handle may still be running.
+// The error is [ErrRefused], [ErrReset], [ErrAbandoned] or that of ctx. With all but the first, handle may still be
+// running.
 func Call[R any](ctx context.Context, h *Host, handle func() (response R, payload []byte)) (R, error) {
 	var none R
 	if err := h.crossToClient(ctx); err != nil {
 		return none, err
 	}
-	if h.alive.Err() != nil {
+	if !h.IsAlive() {
 		if err := h.crossToClient(ctx); err != nil {
 			return none, err
 		}
 		return none, ErrRefused
 	}
 
+	abandoned := *h.abandoned.Load()
 	responded := make(chan R, 1)
 	h.Go(func() {
 		cpu := h.hardware.CPU
@@ -46,7 +50,7 @@ func Call[R any](ctx context.Context, h *Host, handle func() (response R, payloa
 			time.Sleep(time.Until(cpu.Charge()))
 		}
 		h.responses.send(payload)
-		if h.alive.Err() == nil { // otherwise the response may rest on an fsync that was cut short
+		if h.IsAlive() { // otherwise the response may rest on an fsync that was cut short
 			responded <- response
 		}
 	})
@@ -55,10 +59,15 @@ func Call[R any](ctx context.Context, h *Host, handle func() (response R, payloa
 		return response, h.crossToClient(ctx)
 	case <-h.Done():
 		return none, ErrReset
+	case <-abandoned:
+		return none, ErrAbandoned
 	case <-ctx.Done():
 		return none, ctx.Err()
 	}
 }
+
+// AbandonCalls makes clients give up on the requests that the host is handling now. It affects no later [Call].
+func (h *Host) AbandonCalls() { close(*h.abandoned.Swap(new(make(chan struct{})))) }
 
 // crossToClient waits for as long as a message takes between the host and a client, in either direction.
 func (h *Host) crossToClient(ctx context.Context) error {

@@ -40,8 +40,9 @@ type Host struct {
 	listener  *listener
 	nic       *shaper.Shaper
 	nicBusy   metric.BusyTime
-	links     []*link        // to each host, by its ID minus 1
-	responses *responseQueue // nil if the interface is unlimited
+	links     []*link                       // to each host, by its ID minus 1
+	responses *responseQueue                // nil if the interface is unlimited
+	abandoned atomic.Pointer[chan struct{}] // closed and replaced by AbandonCalls
 
 	disk     *shaper.Disk
 	queue    *shaper.FIFO // nil if the disk's bandwidth is unlimited
@@ -60,6 +61,7 @@ func (n *Network) Boot(id int, hardware Hardware) *Host {
 	h.alive, h.end = context.WithCancel(pprof.WithLabels(context.Background(), labels))
 
 	h.listener = newListener(address(id))
+	h.abandoned.Store(new(make(chan struct{})))
 	h.nic = shaper.New(0, 0, hardware.NICBandwidth, &h.nicBusy)
 	for range n.hosts {
 		h.links = append(h.links, newLink())
@@ -114,7 +116,7 @@ func (h *Host) Go(fn func()) {
 
 // Sync takes as long as an fsync after a write of size bytes.
 func (h *Host) Sync(size int) {
-	if !h.hardware.HasDisk || h.alive.Err() != nil {
+	if !h.hardware.HasDisk || !h.IsAlive() {
 		return
 	}
 	h.hardware.CPU.Block(func() {
@@ -161,6 +163,9 @@ func (h *Host) Kill() {
 	_ = h.listener.Close()           // the host's code may have closed it
 	h.end()
 }
+
+// IsAlive reports whether the host has not been killed.
+func (h *Host) IsAlive() bool { return h.alive.Err() == nil }
 
 // Done returns a channel that is closed when the host has been killed.
 func (h *Host) Done() <-chan struct{} { return h.alive.Done() }

@@ -92,7 +92,7 @@ func (c *directClient) call(
 // request has the node execute a request if it leads.
 func (n *hostedNode) request(ctx context.Context, execute func(*hostedNode) response) response {
 	r, err := host.Call(ctx, n.host, func() (response, []byte) {
-		if !n.leads() {
+		if !n.leads() || n.isOutranked() {
 			return response{err: errNotLeader}, nil
 		}
 		r := execute(n)
@@ -113,7 +113,7 @@ func (n *hostedNode) leads() bool {
 	if now.UnixNano() < n.leadsUntil.Load() {
 		return true
 	}
-	isLeader := n.node.Status().IsLeader
+	isLeader, _, _ := n.Status()
 	if isLeader {
 		n.leadsUntil.Store(now.Add(statusLifetime).UnixNano())
 	}

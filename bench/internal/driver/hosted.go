@@ -63,6 +63,15 @@ type hostedNodes struct {
 	latest   []atomic.Pointer[hostedNode] // by ID minus 1, whether or not they are still running
 }
 
+// running yields the nodes that have started, and have not been killed.
+func (ns *hostedNodes) running(yield func(*hostedNode) bool) {
+	for i := range ns.latest {
+		if n := ns.latest[i].Load(); n != nil && n.host.IsAlive() && !yield(n) {
+			return
+		}
+	}
+}
+
 // startNode implements cluster.Config.StartHosted.
 func (ns *hostedNodes) startNode(h *host.Host, dir string) (cluster.Hosted, error) {
 	machine := &target.Host{
@@ -79,23 +88,49 @@ func (ns *hostedNodes) startNode(h *host.Host, dir string) (cluster.Hosted, erro
 	case node == nil:
 		return nil, errors.New("System.StartNode returned neither a node nor an error")
 	}
-	n := &hostedNode{host: h, node: node, saved: machine.Saved}
+	n := &hostedNode{nodes: ns, host: h, node: node, saved: machine.Saved}
 	slot.Store(n)
 	return n, nil
 }
 
 // hostedNode adapts a target.Node to cluster.Hosted.
 type hostedNode struct {
+	nodes *hostedNodes
 	host  *host.Host
 	node  target.Node
 	saved any // see target.Host
 
 	leadsUntil atomic.Int64 // in Unix nanoseconds; see leads
+	// rank is 0 unless the node's latest status says that it leads, and then one more than its term.
+	rank atomic.Uint64
 }
 
+// Status also moves the clients to the node if it has replaced a leader. One that is partitioned or stalled does not
+// know that, and would hold their requests for as long as its fault lasts.
 func (n *hostedNode) Status() (isLeader bool, term, applied uint64) {
 	st := n.node.Status()
+	var rank uint64
+	if st.IsLeader {
+		rank = st.Term + 1
+	}
+	if n.rank.Swap(rank) < rank {
+		for other := range n.nodes.running {
+			if theirs := other.rank.Load(); theirs > 0 && theirs < rank {
+				other.host.AbandonCalls()
+			}
+		}
+	}
 	return st.IsLeader, st.Term, st.Applied
+}
+
+// isOutranked reports whether a running node has said that it leads in a later term than this one.
+func (n *hostedNode) isOutranked() bool {
+	for other := range n.nodes.running {
+		if other.rank.Load() > n.rank.Load() {
+			return true
+		}
+	}
+	return false
 }
 
 func (n *hostedNode) State() (cluster.State, error) {

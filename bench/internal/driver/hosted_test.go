@@ -19,6 +19,7 @@ import (
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/testsupport/toystore"
 	"raftlab/bench/target"
+	"raftlab/internal/host"
 	"raftlab/kv/node"
 	"raftlab/transport"
 )
@@ -166,6 +167,48 @@ func TestDirectClientFollowsTheLeader(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		assert.ErrorIs(t, s.Direct.Put(ctx, nil, nil), context.DeadlineExceeded)
+	})
+}
+
+// cutOffLeader still believes that it leads in the first term, and completes no put.
+type cutOffLeader struct{ scriptedNode }
+
+func (cutOffLeader) Status() target.Status { return target.Status{IsLeader: true, Term: 1} }
+
+func (cutOffLeader) Put(ctx context.Context, _, _ []byte) error {
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+func TestDirectClientLeavesADeposedLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var sc script
+		system := sc.system(nil)
+		start := system.StartNode
+		system.StartNode = func(h *target.Host) (target.Node, error) {
+			if h.ID == 1 {
+				return cutOffLeader{scriptedNode{script: &sc, id: 1}}, nil
+			}
+			return start(h)
+		}
+		s, err := startHosted(t, system, cluster.Config{})
+		require.NoError(t, err)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+
+		time.AfterFunc(time.Second, func() {
+			sc.term.Store(2)
+			sc.leader.Store(3)
+			_, err := s.Observe(ctx, s.Cluster.Node(3)) // as the lab does during events
+			assert.NoError(t, err)
+		})
+		require.ErrorIs(t, s.Direct.Put(ctx, nil, nil), host.ErrAbandoned)
+		require.NoError(t, s.Direct.Put(ctx, nil, nil))
+
+		sc.failures = []error{errors.New("busy")} // makes the client try node 1 again
+		require.Error(t, s.Direct.Put(ctx, nil, nil))
+		require.NoError(t, s.Direct.Put(ctx, nil, nil))
+		assert.Equal(t, []int{3, 3, 3}, sc.requests)
 	})
 }
 
