@@ -41,6 +41,18 @@ func (t *transport) AppendEntriesPipeline(id raft.ServerID, addr raft.ServerAddr
 	if err != nil {
 		return nil, err
 	}
-	context.AfterFunc(t.closing, func() { _ = pipeline.Close() }) // it never fails, and may be repeated
-	return pipeline, nil
+	release := context.AfterFunc(t.closing, func() { _ = pipeline.Close() }) // it never fails, and may be repeated
+	return trackedPipeline{AppendPipeline: pipeline, release: release}, nil
+}
+
+// trackedPipeline is a pipeline that its transport remembers until it is closed.
+type trackedPipeline struct {
+	raft.AppendPipeline
+
+	release func() bool
+}
+
+func (p trackedPipeline) Close() error {
+	p.release()
+	return p.AppendPipeline.Close()
 }
