@@ -15,13 +15,8 @@ import (
 	"raftlab/internal/timer"
 )
 
-const (
-	// statusLifetime is for how long a node is taken to lead after it has said so. Asking for each request would
-	// charge the node for a status that may be expensive.
-	statusLifetime = 10 * time.Millisecond
-	// retryDelay is the pause of a client that has tried every node.
-	retryDelay = 10 * time.Millisecond
-)
+// retryDelay is the pause of a client that has tried every node.
+const retryDelay = 10 * time.Millisecond
 
 var errNotLeader = errors.New("no node is the leader")
 
@@ -92,12 +87,12 @@ func (c *directClient) call(
 // request has the node execute a request if it leads.
 func (n *hostedNode) request(ctx context.Context, execute func(*hostedNode) response) response {
 	r, err := host.Call(ctx, n.host, func() (response, []byte) {
-		if !n.leads() || n.isOutranked() {
+		if !n.leads() {
 			return response{err: errNotLeader}, nil
 		}
 		r := execute(n)
 		if r.err != nil {
-			n.leadsUntil.Store(0)
+			n.Status() // so that no further put fails if it has stepped down
 		}
 		return r, r.value
 	})
@@ -105,17 +100,4 @@ func (n *hostedNode) request(ctx context.Context, execute func(*hostedNode) resp
 		return response{err: err}
 	}
 	return r
-}
-
-// leads reports whether the node has said within statusLifetime that it is the leader.
-func (n *hostedNode) leads() bool {
-	now := time.Now()
-	if now.UnixNano() < n.leadsUntil.Load() {
-		return true
-	}
-	isLeader, _, _ := n.Status()
-	if isLeader {
-		n.leadsUntil.Store(now.Add(statusLifetime).UnixNano())
-	}
-	return isLeader
 }

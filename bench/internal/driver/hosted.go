@@ -4,12 +4,17 @@ import (
 	"context"
 	"errors"
 	"sync/atomic"
+	"time"
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/target"
 	"raftlab/internal/host"
 	"raftlab/kv/client"
 )
+
+// statusInterval is how often a node is asked whether it leads. Asking for each request would charge it for a status
+// that may be expensive.
+const statusInterval = 10 * time.Millisecond
 
 // hostedBackend implements Backend with the StartNode of a target.System.
 type hostedBackend struct{ system *target.System }
@@ -90,6 +95,7 @@ func (ns *hostedNodes) startNode(h *host.Host, dir string) (cluster.Hosted, erro
 	}
 	n := &hostedNode{nodes: ns, host: h, node: node, saved: machine.Saved}
 	slot.Store(n)
+	h.Go(n.watch)
 	return n, nil
 }
 
@@ -100,7 +106,6 @@ type hostedNode struct {
 	node  target.Node
 	saved any // see target.Host
 
-	leadsUntil atomic.Int64 // in Unix nanoseconds; see leads
 	// rank is 0 unless the node's latest status says that it leads, and then one more than its term.
 	rank atomic.Uint64
 }
@@ -123,14 +128,29 @@ func (n *hostedNode) Status() (isLeader bool, term, applied uint64) {
 	return st.IsLeader, st.Term, st.Applied
 }
 
-// isOutranked reports whether a running node has said that it leads in a later term than this one.
-func (n *hostedNode) isOutranked() bool {
-	for other := range n.nodes.running {
-		if other.rank.Load() > n.rank.Load() {
-			return true
+// watch keeps the rank up to date until the host is killed.
+func (n *hostedNode) watch() {
+	ticker := time.NewTicker(statusInterval)
+	defer ticker.Stop()
+	for {
+		n.Status()
+		select {
+		case <-ticker.C:
+		case <-n.host.Done():
+			return
 		}
 	}
-	return false
+}
+
+// leads reports whether the node says that it leads, and no running node says so for a later term.
+func (n *hostedNode) leads() bool {
+	rank := n.rank.Load()
+	for other := range n.nodes.running {
+		if other.rank.Load() > rank {
+			return false
+		}
+	}
+	return rank > 0
 }
 
 func (n *hostedNode) State() (cluster.State, error) {

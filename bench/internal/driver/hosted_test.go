@@ -154,7 +154,7 @@ func TestDirectClientFollowsTheLeader(t *testing.T) {
 		require.NoError(t, put())
 
 		sc.leader.Store(2) // node 3 would still accept a put, as a follower that forwards does
-		time.Sleep(statusLifetime)
+		time.Sleep(statusInterval)
 		require.NoError(t, put())
 
 		require.NoError(t, s.Cluster.Node(2).Kill())
@@ -163,7 +163,7 @@ func TestDirectClientFollowsTheLeader(t *testing.T) {
 		assert.Equal(t, []int{3, 2, 1}, sc.requests)
 
 		sc.leader.Store(0)
-		time.Sleep(statusLifetime)
+		time.Sleep(statusInterval)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		assert.ErrorIs(t, s.Direct.Put(ctx, nil, nil), context.DeadlineExceeded)
@@ -199,8 +199,6 @@ func TestDirectClientLeavesADeposedLeader(t *testing.T) {
 		time.AfterFunc(time.Second, func() {
 			sc.term.Store(2)
 			sc.leader.Store(3)
-			_, err := s.Observe(ctx, s.Cluster.Node(3)) // as the lab does during events
-			assert.NoError(t, err)
 		})
 		require.ErrorIs(t, s.Direct.Put(ctx, nil, nil), host.ErrAbandoned)
 		require.NoError(t, s.Direct.Put(ctx, nil, nil))
