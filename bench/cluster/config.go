@@ -109,6 +109,8 @@ type Config struct {
 	// [Cluster.Status] has only the role, the term, the applied index, and the counters of elections and of the
 	// hardware. The cluster has no client, and its members cannot change.
 	StartHosted func(h *host.Host, dir string) (Hosted, error) `json:"-"`
+	// BeforeClose, if not nil, is called before [Cluster.Close] kills the nodes, which [Start] also does if it fails.
+	BeforeClose func() `json:"-"`
 }
 
 // Launcher starts raftkv nodes on other hosts.

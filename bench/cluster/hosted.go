@@ -163,7 +163,7 @@ func (n *hostedNode) awaitStop(ctx context.Context) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	case <-time.After(hostedPatience):
-		return fmt.Errorf("node %d was killed, but its Stop did not return within %v", n.host.ID(), hostedPatience)
+		return fmt.Errorf("node %d has not ended: its Stop did not return within %v", n.host.ID(), hostedPatience)
 	}
 }
 

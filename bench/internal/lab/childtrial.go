@@ -336,7 +336,7 @@ func (l *Lab) adoptCrash(t *trial, c *childTrial) ([]results.Trial, error) {
 	case errors.Is(err, child.ErrOutOfMemory):
 		err = fmt.Errorf("%w %s", err, l.describeMemoryShare(c))
 	case errors.Is(err, child.ErrClockStopped) && isUserCode:
-		err = fmt.Errorf("%w; such code can run only in real time, so use topology=in-process", err)
+		err = fmt.Errorf("%w; to run it in real time, use topology=in-process", err)
 	case errors.Is(err, child.ErrNotServed) && testing.Testing():
 		err = fmt.Errorf("%w; call raftbench.ServeTrial with the systems at the start of TestMain", err)
 	case errors.Is(err, child.ErrNotServed):

@@ -149,7 +149,11 @@ func (n *buggyNode) Put(ctx context.Context, key, value []byte) error {
 
 func (n *buggyNode) Status() target.Status {
 	n.misbehave("status")
-	return n.Node.Status()
+	status := n.Node.Status()
+	if n.bug == "no-applied" {
+		status.Applied = 0
+	}
+	return status
 }
 
 func (n *buggyNode) Hash() (applied uint64, hash []byte) {
@@ -163,7 +167,7 @@ func (n *buggyNode) Hash() (applied uint64, hash []byte) {
 
 func (n *buggyNode) Stop() {
 	n.misbehave("stop")
-	if n.bug == "put-error" {
+	if n.bug == "put-error" || n.bug == "no-leader" {
 		for range 1000 {
 			log.Print("error: lost my peers")
 		}
@@ -232,7 +236,8 @@ func TestBuggyNodesGetAClearResult(t *testing.T) {
 		{bug: "status-block", outcome: failed, problem: "Status did not return"},
 		{bug: "put-block", outcome: failed, problem: "acknowledged no put"},
 		{bug: "stop-block", outcome: invalid, problem: "Stop did not return"},
-		{bug: "no-leader", outcome: failed, problem: "no node reported that it leads"},
+		{bug: "no-leader", outcome: failed, problem: "no node reported that it leads: [^;]*$"},
+		{bug: "no-applied", outcome: failed, problem: "Status.Applied is still 0"},
 		{bug: "other-leader"},
 		{bug: "other-leader", more: ", events: kill 3 at 100ms", outcome: failed, problem: "node 2 won .* campaign first$"},
 		{bug: "lose", outcome: invalid, problem: "acknowledged writes were lost"},
@@ -291,6 +296,36 @@ func TestNodesThatNeverSyncGetAWarning(t *testing.T) {
 	assert.Equal(t, warning.List{warning.NoFsyncs.New()}, trial.Warnings)
 	trial, _ = measureBug(t, "simulated", "no-sync", ", op: get, client-delay: 1ms")
 	assert.Empty(t, trial.Warnings)
+}
+
+// The backlog of an overloaded open loop is written after the window.
+func TestWritesPerFsyncOfHostedNodesCoverOnlyTheWindow(t *testing.T) {
+	useHostedTargets(t)
+	trial, _ := measureBug(t, "simulated", "none", ", rate: 2000")
+	require.True(t, trial.Overloaded)
+	const maxBatch = 4
+	assert.LessOrEqual(t, float64(trial.BusiestWAL.Writes), 1.05*maxBatch*float64(trial.BusiestWAL.Fsyncs))
+	assert.Greater(t, trial.BusiestWAL.Writes, trial.BusiestWAL.Fsyncs)
+}
+
+// A put of the toy takes two fsyncs and a round trip under both clocks, unless a busy machine delays it further.
+func TestClocksAgreeOnHostedNodes(t *testing.T) {
+	testutil.SkipIfShort(t)
+	useHostedTargets(t)
+	run, _, err := tryExecute(t, `
+fixed: {target: toy, storage: wal, disk-delay: 30ms, link-delay: 30ms, clients: 1, keys: 1}
+vary: {topology: [simulated, in-process]}
+measure: {warmup: 0s, duration: 2s, repetitions: 1}`, nil)
+	require.NoError(t, err)
+	require.NotEmpty(t, run.Trials)
+	const want = float64(120 * time.Millisecond)
+	for _, trial := range run.Trials {
+		p50 := float64(trial.Response[results.AllOperations].P50Ns)
+		assert.Greater(t, p50, 0.99*want)
+		if run.Variant(trial.Variant).IsSimulated() || testutil.IsSoak(t) { // only a soak has the machine to itself
+			assert.Less(t, p50, 1.15*want)
+		}
+	}
 }
 
 func TestCrashFailsOnlyItsVariant(t *testing.T) {

@@ -155,7 +155,6 @@ func (l *Lab) open(ctx context.Context, t *trial) error {
 		l.failures.starts = 0
 		return nil
 	}
-	l.noteInLog(noteStopping)
 	err = errors.Join(err, t.close())
 	switch fatal := t.fatal(err); {
 	case fatal != nil:
@@ -178,7 +177,10 @@ func (l *Lab) start(ctx context.Context, t *trial) error {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout(t.spec))
 	defer cancel()
 	s := t.job.Variant.Spec()
-	spec := testbed.Spec{Variant: s, MemoryLimit: l.planner.nodeMemory(t.batch, s), Seed: t.seed()}
+	spec := testbed.Spec{
+		Variant: s, MemoryLimit: l.planner.nodeMemory(t.batch, s), Seed: t.seed(),
+		BeforeClose: func() { l.noteInLog(noteStopping) },
+	}
 	if t.bed, t.startErr = testbed.Start(ctx, &l.config.Site, spec); t.startErr != nil {
 		return fmt.Errorf("target %s: %w", s.Driver.Name, t.startErr)
 	}
@@ -213,7 +215,6 @@ func (l *Lab) provideData(ctx context.Context, t *trial) error {
 // returned, if any. It returns an error only if the run must stop, and the trial then has no result.
 func (l *Lab) finish(ctx context.Context, t *trial, measureErr error) error {
 	t.saveRecording(ctx)
-	l.noteInLog(noteStopping)
 	err := errors.Join(measureErr, t.close())
 	switch fatal := cmp.Or(ctx.Err(), t.fatal(err)); {
 	case fatal != nil:

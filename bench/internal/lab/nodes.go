@@ -85,6 +85,12 @@ func (t *trial) checkNodes(ctx context.Context, m *measurement) error {
 		t.fail(err)
 		return nil
 	}
+	hasApplied := max(m.before.Applied, m.after.Applied) > 0
+	if t.spec.Driver.Supports.Hosted && t.result.Operations > 0 && m.after.Nodes() > 0 && !hasApplied {
+		t.fail(load.Permanent(errors.New("the nodes have acknowledged puts, but their Status.Applied is still 0; " +
+			"set it, or every follower appears to have caught up")))
+		return nil
+	}
 
 	transfer := transferTime(t.spec)
 	patience := followerPatience

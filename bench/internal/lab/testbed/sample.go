@@ -23,6 +23,8 @@ type Sample struct {
 	At time.Time
 	// Usage holds the resource usage by process name. The caller may add further processes.
 	Usage map[string]*labv1.UsageResponse
+	// Applied is the highest applied index of the nodes that responded.
+	Applied uint64
 
 	running  map[string]bool                     // the names of the nodes, whether or not they responded
 	counters map[*cluster.Node]map[string]uint64 // a restarted node has a different key
@@ -61,6 +63,7 @@ func (b *Testbed) Sample(ctx context.Context) Sample {
 					s.Usage[NodeName(n.ID)] = status.Usage
 				}
 				if err == nil {
+					s.Applied = max(s.Applied, status.Applied)
 					s.counters[n] = status.Counters
 					s.stages[n.ID] = newNodeStages(status)
 				}
