@@ -136,7 +136,7 @@ func (f *runFlags) flagError(cmd *cobra.Command, err error) error {
 	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok && unknown.GetSpecifiedShortnames() == "" {
 		name := unknown.GetSpecifiedName()
 		if _, err := new(experiment.DefaultSettings(f.targets)).Lookup(name); err == nil && !setting.IsPerNode(name) {
-			return cli.Usagef("%s is a setting of another store, so it has no flag; use --set %[1]s=VALUE or --vary %[1]s=A,B",
+			return cli.Usagef("%s is not a setting of raftkv, so it has no flag; use --set %[1]s=VALUE or --vary %[1]s=A,B",
 				name)
 		}
 	}

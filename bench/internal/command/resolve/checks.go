@@ -194,7 +194,8 @@ func checkCatchUp(metricKey string, m *experiment.Matrix) error {
 			return nil
 		}
 	}
-	return results.Usagef(`metric catch-up requires a node that joins or returns; use --set events="join at 100ms"`)
+	return results.Usagef(`metric catch-up requires a node that joins or returns; ` +
+		`use --events "partition follower at 0s for 1s"`)
 }
 
 // checkProfileKind checks that raftbench can make the nodes record what the user chose.
