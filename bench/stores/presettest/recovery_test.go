@@ -2,13 +2,16 @@ package presettest
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/results"
+	"raftlab/bench/stores/internal/storestest"
 )
 
-// These tests check the ways in which the elections of a library differ from those of its preset. The
+// These tests check the ways in which the recovery of a library differs from that of its preset. The
 // presets and docs/tuning.md state them.
 
 // holdsElection reports whether the events cause an election. The same node may win it again, but it has
@@ -48,4 +51,31 @@ func TestReturningFollowerDeposesTheLeaderWithoutPreVote(t *testing.T) {
 	assert.True(t, holdsElection(t, etcdRaftTarget, partition))
 	assert.False(t, holdsElection(t, etcdRaftTarget+" --set pre-vote=true", partition))
 	assert.False(t, holdsElection(t, etcdRaftPreset, partition))
+}
+
+// A leader that is cut off does not learn of its successor. Its clients must, or the downtime would be the length of
+// the fault. Each split vote adds up to 2 s.
+func TestDowntimeEndsWithTheElection(t *testing.T) {
+	const load = " --link-delay 1ms --disk-delay 1ms -c 1 --think-time 10ms --keys 10 -d 30s"
+	for _, fault := range []string{"partition", "stall-disk"} {
+		trials := simulate(t, 1, etcdRaftTarget+load, fault+" leader at 1s for 25s")
+		assert.Less(t, time.Duration(median(t, results.MetricDowntime, trials)), 15*time.Second, fault)
+	}
+}
+
+// The leader's backoff has reached 10 s by the time that its follower returns.
+func TestHashicorpCatchesUpLongAfterItsPreset(t *testing.T) {
+	const load = " --link-delay 10ms --disk-delay 2ms --rate 20 --keys 10 -d 30s"
+	catchUpSeconds := func(subject string) float64 {
+		return median(t, results.MetricCatchUp, simulate(t, 1, subject+load, longOutage.events))
+	}
+	assert.Greater(t, catchUpSeconds(hashicorpTarget), 5.0)
+	assert.Less(t, catchUpSeconds(hashicorpPreset), 2.0)
+}
+
+func TestExplainNamesPreVoteForAReturningFollower(t *testing.T) {
+	_, output, err := storestest.Try(t, etcdRaftTarget+" --explain --cores 0 --storage wal --disk-delay 2ms "+
+		"--link-delay 25ms --rate 50 --keys 10 -d 9s", "partition follower at 1s for 4s")
+	require.NoError(t, err, output)
+	assert.Regexp(t, `(?m)^ +settings +pre-vote=true \(PreVote\)`, output, "it must be among the confirmed changes")
 }
