@@ -43,12 +43,12 @@ const maxBasePort = 64_500
 // Config describes a cluster. The zero value describes three nodes in this process.
 type Config struct {
 	// Topology determines where the nodes run. The default is [InProcess].
-	Topology string `setting:"topology" group:"cluster" role:"scenario" values:"in-process,multi-process,simulated,kubernetes,external" aliases:"processes=multi-process" evidence:"always" usage:"where the nodes run. in-process: in the process of the load generator; multi-process: each in a child process; simulated: in virtual time, where each node has its own cores; kubernetes: in Kubernetes pods; external: in an existing cluster, whose addresses are given with --endpoints"`
+	Topology string `setting:"topology" role:"scenario" values:"in-process,multi-process,simulated,kubernetes,external" aliases:"processes=multi-process" evidence:"always" usage:"where the nodes run. in-process: in the process of the load generator; multi-process: each in a child process; simulated: in virtual time, where each node has its own cores; kubernetes: in Kubernetes pods; external: in an existing cluster, whose addresses are given with --endpoints"`
 	// Nodes is the number of nodes. The default is 3.
-	Nodes int `setting:"nodes" group:"cluster" role:"guarantee" when:"managed-cluster" min:"1" max:"9" evidence:"always" usage:"number of nodes in the cluster"`
+	Nodes int `setting:"nodes" role:"guarantee" when:"managed-cluster" min:"1" max:"9" evidence:"always" usage:"number of nodes in the cluster"`
 	// Cores is the number of standard cores that each node of the [Simulated] topology has. It can
 	// also be a key of PerNode. With the default of 0, computing takes no time. Other values require Meter.
-	Cores float64 `setting:"cores" group:"hardware" role:"hardware" saves:"cpu" scope:"host" needs:"topology=simulated" min:"0|0.1" max:"256" evidence:"always" usage:"number of cores of each node with topology=simulated. These are standard cores, about as fast as one of a shared 2 GHz Xeon whatever this machine has, and fractions are allowed. With 0, computing takes no time (default: 2)"`
+	Cores float64 `setting:"cores" role:"hardware" saves:"cpu" scope:"host" needs:"topology=simulated" min:"0|0.1" max:"256" evidence:"always" usage:"number of cores of each node with topology=simulated. These are standard cores, about as fast as one of a shared 2 GHz Xeon whatever this machine has, and fractions are allowed. With 0, computing takes no time (default: 2)"`
 	// Meter measures the CPU time for Cores, which takes a process that runs nothing else. raftbench
 	// provides it.
 	Meter *simcpu.Meter
@@ -57,7 +57,7 @@ type Config struct {
 	NoRestarts bool
 	// ClientDelay is the emulated one-way latency between a [Cluster.Client] and each node. It can also be
 	// a key of PerNode.
-	ClientDelay time.Duration `setting:"client-delay" group:"hardware" role:"hardware" scope:"host" max:"250ms" evidence:"always" usage:"emulated one-way network latency between the clients and each node, which is half the round-trip time. If it differs between nodes, as with client-delay@3=40ms, follower and stale reads go to the nearest ones"`
+	ClientDelay time.Duration `setting:"client-delay" role:"hardware" scope:"host" max:"250ms" evidence:"always" usage:"emulated one-way network latency between the clients and each node, which is half the round-trip time. If it differs between nodes, as with client-delay@3=40ms, follower and stale reads go to the nearest ones"`
 	// Node has the settings that all nodes share. Unset fields take the defaults of raftkv serve.
 	// [Start] assigns the IDs, addresses, data directories and certificates.
 	Node node.Config
@@ -74,7 +74,7 @@ type Config struct {
 	Seed uint64
 	// ServerBin is the raftkv executable for the [MultiProcess] topology. If it is empty, [FindServer]
 	// searches for one.
-	ServerBin string `setting:"server-bin" group:"cluster" role:"system" when:"binaries" evidence:"always" usage:"path to the raftkv executable for topology=multi-process (default: the raftkv next to raftbench, or else the one on PATH)"`
+	ServerBin string `setting:"server-bin" role:"system" when:"binaries" evidence:"always" usage:"path to the raftkv executable for topology=multi-process (default: the raftkv next to raftbench, or else the one on PATH)"`
 	// Explicit names the settings of Node that ServerBin must use even if they have their default value.
 	// Another build may have other defaults, and keeps them for the settings that are not named.
 	Explicit []string
@@ -89,7 +89,7 @@ type Config struct {
 	// peer port is 1000 higher. By default, the nodes use any free ports.
 	BasePort int
 	// TLS is [TLSOff] by default. With [TLSOn], [Start] creates a CA and certificates for the cluster.
-	TLS string `setting:"tls" group:"cluster" role:"guarantee" when:"managed-nodes" values:"off,on" evidence:"always" usage:"whether all ports of the nodes use mutual TLS"`
+	TLS string `setting:"tls" role:"guarantee" when:"managed-nodes" values:"off,on" evidence:"always" usage:"whether all ports of the nodes use mutual TLS"`
 	// DataRoot is the directory under which the certificates and the nodes' data are stored until
 	// [Cluster.Close]. The default is [os.TempDir].
 	DataRoot string

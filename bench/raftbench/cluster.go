@@ -89,14 +89,16 @@ func newClusterCommand(targets *driver.Registry) *cobra.Command {
 	flags.IntVar(&cfg.BasePort, "base-port", 21001,
 		"client `PORT` of node 1; the other nodes use the ports after it (0: any free ports)")
 	nodeFlags := cli.FlagGroup{
-		Title: "Nodes", Scope: cli.ShortHelp, Summary: `the settings of "raftkv serve", which apply to every node`,
+		Title: "Nodes", Scope: cli.SummaryOnly, Summary: `settings that apply to every node; "raftkv help serve" lists them`,
 	}
 	isAssigned := func(s setting.Setting) bool { return slices.Contains(assignedSettings, s.Name) }
 	settings := slices.DeleteFunc(setting.List(&cfg.Node), isAssigned)
 	for _, s := range settings {
 		cli.SettingFlag(flags, s)
 		flags.Lookup(s.Name).Value = nodeFlag{Setting: s, perNode: cfg.PerNode}
-		nodeFlags.Flags = append(nodeFlags.Flags, s.Name)
+		if s.Name != "data-dir" { // which has another meaning here
+			nodeFlags.Flags = append(nodeFlags.Flags, s.Name)
+		}
 	}
 	flags.Lookup("data-dir").Usage = "parent of the nodes' temporary data directories, with storage=wal " +
 		"(default: the system's temporary directory)"
@@ -109,12 +111,10 @@ func newClusterCommand(targets *driver.Registry) *cobra.Command {
 	}
 	flags.Lookup("log-level").DefValue = "info"
 	flags.Lookup("log-format").DefValue = "text"
-	groups := []cli.FlagGroup{
-		{Title: "Flags", Common: true, Flags: []string{"preset", "base-port"}},
+	cli.GroupFlags(cmd,
+		cli.FlagGroup{Title: "Flags", Common: true, Flags: []string{"preset", "base-port", "data-dir"}},
 		nodeFlags,
-		{Title: "Logs", Flags: logFlags},
-	}
-	cli.GroupFlags(cmd, append(groups, cli.GroupBySubject(settings, cli.FullHelp)...)...)
+		cli.FlagGroup{Title: "Logs", Flags: logFlags})
 	return cmd
 }
 

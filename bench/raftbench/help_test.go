@@ -1,6 +1,8 @@
 package raftbench
 
 import (
+	"os/exec"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -15,6 +17,7 @@ import (
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results/eventscript"
 	"raftlab/internal/cli"
+	"raftlab/internal/testutil"
 	"raftlab/kv/setting"
 )
 
@@ -68,22 +71,62 @@ func TestEveryExperimentIsInAGroup(t *testing.T) {
 	assert.ElementsMatch(t, experiment.Names(), names, "list B is from experimentGroups")
 }
 
-// The help of each command fits a screen, and the full help names every flag that is not hidden.
 func TestHelpFitsAScreen(t *testing.T) {
 	const maxLines = 60
 	for _, cmd := range newRootCommand("raftbench", experiment.NewRegistry()).Commands() {
-		if cmd.Hidden {
-			continue
-		}
 		_, short, _ := raftbench(t.Context(), cmd.Name(), "--help")
 		_, full, _ := raftbench(t.Context(), "help", cmd.Name())
 		assert.LessOrEqual(t, strings.Count(short, "\n"), maxLines, short)
 		assert.NotContains(t, short+full, "true|false")
-		cmd.Flags().VisitAll(func(flag *pflag.Flag) {
-			isNamed := slices.Contains(strings.Fields(full), "--"+flag.Name)
-			assert.Equal(t, !flag.Hidden, isNamed, "%s --%s", cmd.Name(), flag.Name)
+	}
+}
+
+// settingsPointer matches the line with which a help refers to the command that lists the settings.
+var settingsPointer = regexp.MustCompile(`; "([^"]+)" lists them.*`)
+
+// The full help describes no more settings than the short one. Every flag that it leaves out is listed by
+// the command that both of them name.
+func TestHelpPointsToTheSettings(t *testing.T) {
+	settings := new(experiment.DefaultSettings(experiment.NewRegistry())).All()
+	for _, cmd := range newRootCommand("raftbench", experiment.NewRegistry()).Commands() {
+		t.Run(cmd.Name(), func(t *testing.T) {
+			_, short, _ := raftbench(t.Context(), cmd.Name(), "--help")
+			_, full, _ := raftbench(t.Context(), "help", cmd.Name())
+			inShort, inFull := findAll(flagName, short), findAll(flagName, full)
+			for _, s := range settings {
+				assert.Equal(t, slices.Contains(inShort, s.Name), slices.Contains(inFull, s.Name), s.Name)
+			}
+
+			listed := inFull
+			if pointer := settingsPointer.FindStringSubmatch(full); pointer != nil {
+				assert.Contains(t, short, pointer[0])
+				listed = append(listed, namesListedBy(t, pointer[1])...)
+			}
+			cmd.Flags().VisitAll(func(flag *pflag.Flag) {
+				assert.Equal(t, !flag.Hidden, slices.Contains(listed, flag.Name), "--%s", flag.Name)
+			})
 		})
 	}
+}
+
+var (
+	flagName  = regexp.MustCompile(`(?m)^  (?:-\w,|   ) --(\S+)`)
+	firstWord = regexp.MustCompile(`(?m)^(\S+)`)
+)
+
+// namesListedBy returns the flags in a help of raftkv, or the settings that a command of raftbench lists.
+func namesListedBy(t *testing.T, command string) []string {
+	t.Helper()
+	args := strings.Fields(command)
+	if args[0] == "raftkv" {
+		testutil.SkipIfShort(t)
+		help, err := exec.CommandContext(t.Context(), filepath.Join(binDir, "raftkv"), args[1:]...).Output()
+		require.NoError(t, err)
+		return findAll(flagName, string(help))
+	}
+	code, list, stderr := raftbench(t.Context(), args...)
+	require.Equal(t, exitDone, code, stderr)
+	return findAll(firstWord, list)
 }
 
 func TestShortHelpShowsAFault(t *testing.T) {
@@ -92,10 +135,9 @@ func TestShortHelpShowsAFault(t *testing.T) {
 }
 
 // The list comes from the parser, which accepts no other forms.
-func TestHelpListsAllEvents(t *testing.T) {
-	_, help, _ := raftbench(t.Context(), "help", "run")
-	entry := regexp.MustCompile(`(?m)^ +--events EVENT.*(?:\n {7}.*)*`).FindString(help)
-	entry = strings.Join(strings.Fields(entry), " ")
+func TestFieldsListAllEvents(t *testing.T) {
+	_, list, _ := raftbench(t.Context(), "show", "--fields")
+	entry := regexp.MustCompile(`(?m)^events .*`).FindString(list)
 
 	_, err := eventscript.Parse("explode")
 	require.Error(t, err)
@@ -141,7 +183,7 @@ func TestEveryFlagShowsItsDefault(t *testing.T) {
 	assert.Subset(t, short, map[string]string{"topology": "multi-process", "nodes": "3", "chunking": "fragment"})
 }
 
-// The default in the help begins with the value that a run uses.
+// The default in the help, or in the description of a setting, begins with the value that a run uses.
 func TestDefaultsInHelpAreTrue(t *testing.T) {
 	used := firstVariant(t, experiment.PlainLoad, "").Config
 	simulated := firstVariant(t, experiment.PlainLoad, "--topology simulated --storage wal").Config
@@ -153,7 +195,13 @@ func TestDefaultsInHelpAreTrue(t *testing.T) {
 	}
 
 	inWords := []string{"rate", "conns", "server-bin", "memory-limit", "profile-duration"}
-	for name, shown := range defaultsInHelp(t, "help", "run") {
+	defaults := defaultsInHelp(t, "help", "run")
+	for _, s := range new(experiment.DefaultSettings(experiment.NewRegistry())).All() {
+		if note := defaultNote.FindStringSubmatch(s.Usage); note != nil {
+			defaults[s.Name] = note[1]
+		}
+	}
+	for name, shown := range defaults {
 		if value, ok := used[name]; ok && !slices.Contains(inWords, name) {
 			assert.Regexp(t, "^"+regexp.QuoteMeta(value)+"($|[,; ])", shown, name)
 		}

@@ -109,25 +109,22 @@ func addPerNodeFlags(root *cobra.Command, args []string) {
 }
 
 // addSettingFlags gives a command a flag for each setting of raftkv and of the load.
-// The full help lists the given groups, and then the remaining settings by subject.
+// The help lists the given groups, and refers to "show --fields" for the remaining settings.
 func (f *runFlags) addSettingFlags(cmd *cobra.Command, groups ...cli.FlagGroup) {
 	others := cli.FlagGroup{
 		Title:   "Settings",
-		Scope:   cli.ShortHelp,
-		Summary: "every setting is a flag, and the full help lists them by subject",
+		Scope:   cli.SummaryOnly,
+		Summary: `every setting is a flag; "show --fields" lists them all`,
 	}
-	var remaining []setting.Setting
 	for _, s := range new(experiment.DefaultSettings(experiment.NewRegistry())).All() {
 		value := settingFlag{setting: s, cmd: cmd, add: f.addSetting}
 		cmd.Flags().VarP(value, s.Name, settingShorthands[s.Name], s.Usage)
 		listsIt := func(g cli.FlagGroup) bool { return g.Scope != cli.ShortHelp && slices.Contains(g.Flags, s.Name) }
 		if !slices.ContainsFunc(groups, listsIt) {
 			others.Flags = append(others.Flags, s.Name)
-			remaining = append(remaining, s)
 		}
 	}
-	bySubject := cli.GroupBySubject(remaining, cli.FullHelp)
-	cli.GroupFlags(cmd, slices.Concat(groups, []cli.FlagGroup{others}, bySubject)...)
+	cli.GroupFlags(cmd, slices.Concat(groups, []cli.FlagGroup{others})...)
 	cmd.SetFlagErrorFunc(f.flagError)
 }
 

@@ -20,18 +20,18 @@ type FlagGroup struct {
 	Common bool
 	// Summary replaces the names in the short help, for a group with too many flags to name.
 	Summary string
-	// Scope selects the help that has the group.
+	// Scope can leave the group or its descriptions out of the full help.
 	Scope Scope
 }
 
-// Scope says in which of a command's two helps a group appears.
+// Scope says how a group appears in the two helps of a command.
 type Scope int
 
 // Values of [FlagGroup.Scope].
 const (
-	BothHelps Scope = iota
-	ShortHelp       // the group is a selection of flags, which the full help lists in other groups
-	FullHelp
+	BothHelps   Scope = iota
+	ShortHelp         // the group is a selection of flags, which the full help has in other groups
+	SummaryOnly       // both helps print only the summary, which names the command that describes the flags
 )
 
 // groupsAnnotation is the key under which GroupFlags stores the groups of a command, as JSON.
@@ -40,8 +40,8 @@ const groupsAnnotation = "raftlab-groups"
 // GroupFlags makes the help of cmd list its flags in the given groups. It panics if cmd lacks one
 // of the flags.
 //
-// It also divides the help in two, as the go command does. "PROGRAM help COMMAND" prints
-// everything. --help prints a short help that fits a screen: the first paragraph of the
+// It also divides the help in two, as the go command does. "PROGRAM help COMMAND" prints the
+// full help. --help prints a short help that fits a screen: the first paragraph of the
 // description, the first examples, the first clause of the description of each common flag with its
 // default, and the names of all other flags.
 func GroupFlags(cmd *cobra.Command, groups ...FlagGroup) {
@@ -66,9 +66,7 @@ func GroupFlags(cmd *cobra.Command, groups ...FlagGroup) {
 func flagGroups(cmd *cobra.Command, isShort bool) []FlagGroup {
 	var groups []FlagGroup
 	_ = json.Unmarshal([]byte(cmd.Annotations[groupsAnnotation]), &groups) // it fails if there are none
-	return slices.DeleteFunc(groups, func(g FlagGroup) bool {
-		return g.Scope != BothHelps && (g.Scope == ShortHelp) != isShort
-	})
+	return slices.DeleteFunc(groups, func(g FlagGroup) bool { return g.Scope == ShortHelp && !isShort })
 }
 
 // maxUngroupedFlags is the number of flags that a reader can take in without headings.
@@ -105,19 +103,20 @@ func CheckFlagGroups(cmd *cobra.Command) error {
 
 // flagSection is a heading of the help with the flags below it.
 type flagSection struct {
-	title    string
-	flags    []*pflag.Flag
-	isCommon bool
-	summary  string
+	title       string
+	flags       []*pflag.Flag
+	isDescribed bool // otherwise the help has only the summary, or the names of the flags
+	summary     string
 }
 
 // flagSections divides the visible flags of cmd into sections, none of which is empty. A flag that
 // is in several groups appears in the first.
 func flagSections(cmd *cobra.Command, isShort bool) []flagSection {
 	var sections []flagSection
-	rest := flagSection{title: "Flags", flags: visibleFlags(cmd.LocalFlags())}
+	rest := flagSection{title: "Flags", flags: visibleFlags(cmd.LocalFlags()), isDescribed: !isShort}
 	for _, group := range flagGroups(cmd, isShort) {
-		section := flagSection{title: group.Title, isCommon: group.Common, summary: group.Summary}
+		isDescribed := group.Common || !isShort && group.Scope != SummaryOnly
+		section := flagSection{title: group.Title, isDescribed: isDescribed, summary: group.Summary}
 		for _, name := range group.Flags {
 			if flag := cmd.Flags().Lookup(name); slices.Contains(rest.flags, flag) {
 				section.flags = append(section.flags, flag)
@@ -130,7 +129,8 @@ func flagSections(cmd *cobra.Command, isShort bool) []flagSection {
 			return slices.Contains(group.Flags, flag.Name) || flag.Name == helpFlag // not worth a heading
 		})
 	}
-	sections = append(sections, rest, flagSection{title: "Global flags", flags: visibleFlags(cmd.InheritedFlags())})
+	global := flagSection{title: "Global flags", flags: visibleFlags(cmd.InheritedFlags()), isDescribed: !isShort}
+	sections = append(sections, rest, global)
 	return slices.DeleteFunc(sections, func(s flagSection) bool { return len(s.flags) == 0 })
 }
 

@@ -81,11 +81,11 @@ func formatHelp(cmd *cobra.Command, width int, isShort bool) string {
 	var described, named []flagSection
 	var all []*pflag.Flag
 	for _, s := range flagSections(cmd, isShort) {
-		if isShort && !s.isCommon {
-			named = append(named, s)
-		} else {
+		if s.isDescribed {
 			described = append(described, s)
 			all = append(all, s.flags...)
+		} else {
+			named = append(named, s)
 		}
 	}
 	column := descriptionColumn(all, width)
@@ -97,8 +97,7 @@ func formatHelp(cmd *cobra.Command, width int, isShort bool) string {
 	switch {
 	case isShort:
 		program, command, _ := strings.Cut(cmd.CommandPath(), " ")
-		hint := fmt.Sprintf(`Use "%s help %s" for the full description of the command and of every flag.`,
-			program, command)
+		hint := fmt.Sprintf(`Use "%s help %s" for the full description of the command and its flags.`, program, command)
 		b.WriteString("\n" + wrapLine("", hint, width))
 	case cmd.HasAvailableSubCommands():
 		hint := fmt.Sprintf(`Use "%s COMMAND --help" for more information about a command.`, cmd.CommandPath())

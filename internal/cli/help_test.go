@@ -96,13 +96,13 @@ func TestHelpShowsDefaults(t *testing.T) {
 
 func TestGroupBySubject(t *testing.T) {
 	settings := []setting.Setting{
-		{Name: "linger", Group: "batching"}, {Name: "rate", Group: "load"}, {Name: "batch-size", Group: "batching"},
+		{Name: "linger", Group: "batching"}, {Name: "tick", Group: "elections"}, {Name: "batch-size", Group: "batching"},
 	}
-	want := FlagGroup{Title: "Batching", Flags: []string{"linger", "batch-size"}, Scope: FullHelp}
-	assert.Contains(t, GroupBySubject(settings, FullHelp), want)
+	want := FlagGroup{Title: "Batching", Flags: []string{"linger", "batch-size"}}
+	assert.Contains(t, GroupBySubject(settings), want)
 
 	for _, group := range []string{"", "animals"} {
-		assert.Panics(t, func() { GroupBySubject([]setting.Setting{{Name: "zebra", Group: group}}, FullHelp) })
+		assert.Panics(t, func() { GroupBySubject([]setting.Setting{{Name: "zebra", Group: group}}) })
 	}
 }
 
@@ -139,7 +139,7 @@ More flags:
   Limits        --max-message-size
   Global flags  --output
 
-Use "lab help run" for the full description of the command and of every flag.
+Use "lab help run" for the full description of the command and its flags.
 `, afterDescription)
 }
 

@@ -9,11 +9,6 @@ import (
 
 // subjects has the heading for each value of a setting's group tag, in the order of the help.
 var subjects = []struct{ group, title string }{
-	{group: "load", title: "Load"},
-	{group: "operations", title: "Operations"},
-	{group: "data", title: "Keys and values"},
-	{group: "clients", title: "Clients"},
-	{group: "cluster", title: "Cluster"},
 	{group: "identity", title: "Identity and ports"},
 	{group: "tls", title: "TLS"},
 	{group: "batching", title: "Batching"},
@@ -27,14 +22,14 @@ var subjects = []struct{ group, title string }{
 	{group: "runtime", title: "Go runtime"},
 }
 
-// GroupBySubject returns groups with the given scope for the flags of some settings, which keep their
-// order within a group. It panics if the group tag of a setting is missing or unknown.
-func GroupBySubject(settings []setting.Setting, scope Scope) []FlagGroup {
+// GroupBySubject returns groups for the flags of a node's settings, which keep their order within a
+// group. It panics if the group tag of a setting is missing or unknown.
+func GroupBySubject(settings []setting.Setting) []FlagGroup {
 	var names []string
 	var groups []FlagGroup
 	for _, subject := range subjects {
 		names = append(names, subject.group)
-		groups = append(groups, FlagGroup{Title: subject.title, Scope: scope})
+		groups = append(groups, FlagGroup{Title: subject.title})
 	}
 	for _, s := range settings {
 		i := slices.Index(names, s.Group)

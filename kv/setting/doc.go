@@ -37,7 +37,7 @@
 //	saves    "cpu" if another value can help only by saving CPU time
 //	source   the option of Raft, gRPC or the Go runtime that the setting controls
 //	auto     if not empty, zero means that the value is derived automatically
-//	group    the section of the help that lists the setting
+//	group    for a setting of a node, its section in the help of raftkv serve
 //	role     what the setting changes, such as "tuning" or "guarantee"; see Role
 //	scope    where in a cluster it applies, such as "node" or "leader"; see Scope
 //	because  with scope:"uniform", why all nodes must have the same value

@@ -21,9 +21,9 @@ func TestDeclarationsAreComplete(t *testing.T) {
 	conditions := slices.Sorted(maps.Keys(requirementsOf(defaults.Spec())))
 	limitByCounter := map[string]string{}
 	assert.NoError(t, setting.ValidateTags(&new(Experiment).Measure))
+	assert.NotPanics(t, func() { cli.GroupBySubject(setting.List(&defaults.Node)) })
 	for _, config := range defaults.structs() {
 		assert.NoError(t, setting.ValidateTags(config))
-		assert.NotPanics(t, func() { cli.GroupBySubject(setting.List(config), cli.FullHelp) })
 		for _, s := range setting.List(config) {
 			assert.NotEmpty(t, s.Role, "%s needs a role tag; see setting.Role", s.Name)
 			if config == any(&defaults.Node) && !s.IsIdentity {
