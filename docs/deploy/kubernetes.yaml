@@ -77,5 +77,5 @@ spec:
       volumes: [{name: certs, secret: {secretName: raftkv-certs, defaultMode: 0440}}]
   volumeClaimTemplates:
     - metadata: {name: data, labels: {app.kubernetes.io/name: raftlab, app.kubernetes.io/instance: raftkv, app.kubernetes.io/component: server}}
-      # This is enough for 2 GiB of data. See "Disk size" in docs/operating.md if you raise the memory limit.
+      # This is enough for 2 GiB of data. See "Disk and memory" in docs/operating.md if you raise the memory limit.
       spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 10Gi}}}

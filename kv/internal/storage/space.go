@@ -45,8 +45,8 @@ type Space struct {
 	Margin int64
 }
 
-// Reserve returns the free space in bytes below which no more data should be stored. "Disk size" in
-// docs/operating.md derives from it how large a disk must be.
+// Reserve returns the free space in bytes below which no more data should be stored. The size of a disk
+// in docs/operating.md includes it.
 func (s Space) Reserve() int64 { return s.NextSnapshot + s.Unapplied + s.Margin }
 
 // A measurement describes the disk at one moment. It never changes once it is in Disk.measured.

@@ -27,7 +27,7 @@ const (
 
 	// memoryAmplification allows for the allocator, which rounds sizes up.
 	memoryAmplification = 1.25
-	// diskAmplification is the factor of "Disk size" in docs/operating.md.
+	// diskAmplification is the factor of "Disk and memory" in docs/operating.md.
 	diskAmplification = 4.25
 	// keyOverhead is an upper bound on the bytes that a node keeps for a key besides the key and its value.
 	keyOverhead = 200
