@@ -277,7 +277,7 @@ func mustUnmarshal(e *raftpb.Entry, data []byte, m proto.Message) {
 
 // maybeLeaveJoint proposes to leave a joint configuration that Raft is stuck in. Raft tries to
 // leave it whenever it applies an entry, but that attempt fails during a leadership transfer, and
-// an idle cluster has no later entry to trigger another one.
+// an idle cluster has no later entry to trigger another one (pitfall 32).
 func (c *core) maybeLeaveJoint() {
 	if c.role != raft.StateLeader || !isJoint(c.membership) {
 		return

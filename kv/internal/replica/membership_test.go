@@ -75,7 +75,8 @@ func TestChangeAfterCanceledChange(t *testing.T) {
 			leader.core.CancelChange(change, errors.New("canceled"))
 			require.ErrorIs(t, first.err, ErrUnknownOutcome, "result of the canceled change")
 
-			// Raft accepts no proposals during a leadership transfer.
+			// Raft accepts no proposals during a leadership transfer, not even its own to leave a joint
+			// configuration. This transfer fails, and no write follows it.
 			leader.core.TransferLeadership(2, 1, func(error) {})
 			require.NotNil(t, leader.core.ChangeMembership(test.second, second.done))
 			for range 4 * leader.core.cfg.ElectionTicks {
