@@ -58,7 +58,8 @@ options:
     values: {"false": blocking, "true": async}
     note: >-
       AsyncStorageWrites was measured with raftkv's loop, in which one fsync covers all pending
-      writes. Your own loop may sync more often, and gain less.
+      writes. The library's documented rule makes followers sync twice per write, which can undo the
+      gain, so decide by raft.MustSync (pitfall 7 in docs/pitfalls.md).
   - {name: grpc.MaxRecvMsgSize, settings: [max-message-size], unit: B}
   # Either option turns the dynamic window off, which leaves the other window at 64 KiB.
   - name: grpc.StaticStreamWindowSize

@@ -143,7 +143,9 @@ func TestAdviceCanBeFollowed(t *testing.T) {
 		"an option that stands for one design": {
 			system: system{flags: "preset=etcd-raft", gains: gains{"raft-loop=async": 2}},
 			want: "Set AsyncStorageWrites to true. It raises throughput 2.0x. AsyncStorageWrites was measured with " +
-				"raftkv's loop, in which one fsync covers all pending writes. Your own loop may sync more often, and gain less.",
+				"raftkv's loop, in which one fsync covers all pending writes. The library's documented rule makes " +
+				"followers sync twice per write, which can undo the gain, so decide by raft.MustSync " +
+				"(pitfall 7 in docs/pitfalls.md).",
 			rows: []string{"settings AsyncStorageWrites=true"},
 			next: "--set AsyncStorageWrites=true",
 		},
