@@ -7,7 +7,8 @@ permissions:
 jobs:
   compare:
     runs-on: ubuntu-latest
-    timeout-minutes: 30
+    # The gate itself can take 50 minutes.
+    timeout-minutes: 75
     steps:
       - uses: actions/checkout@v5
         with:
