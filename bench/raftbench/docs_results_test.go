@@ -12,32 +12,32 @@ import (
 	"raftlab/internal/testutil"
 )
 
-// The simulated commands among the README's key results print its advice, and its figures within a quarter.
+// The simulated commands of the key results print their advice, and their figures within a quarter.
 // They run without CPU time here, so that the speed of the machine does not matter. What the CPU takes
 // from a figure is therefore not checked.
 func TestKeyResults(t *testing.T) {
 	testutil.SkipIfShort(t)
-	_, text, _ := strings.Cut(readDocument(t, "README.md"), "\n## Key results\n")
-	text, _, _ = strings.Cut(text, "\n## ")
-	assert.NotContains(t, text, "--cores", "key results must come from the default model")
-	keyResults := strings.Split(text, "\n\n**") // by number, after the introduction
-
+	const tuning = "docs/tuning.md"
 	tests := []struct {
-		number    int
-		advice    string
-		hasChange bool
+		number      int
+		path, start string // where its text begins, which ends with its command
+		advice      string
+		hasChange   bool
 	}{
-		{number: 1, advice: "append-size=32KiB stalls on appends above 32KiB, which append-size=16KiB avoids"},
-		{number: 2, advice: "Keep peer-transport=stream", hasChange: true},
-		{number: 4, advice: "Use chunking=paced", hasChange: true},
-		{number: 5, advice: "Use batching=adaptive", hasChange: true},
-		{number: 6, advice: "Use raft-loop=early-apply. Its downtime is"},
+		{number: 1, path: "README.md", start: "**1. ", advice: "MaxSizePerMsg=32768 stalls on appends above 32KiB"},
+		{number: 2, path: "README.md", start: "**2. ", advice: "Keep peer-transport=stream", hasChange: true},
+		{number: 4, path: tuning, start: "### Pacing large writes", advice: "Use chunking=paced", hasChange: true},
+		{number: 5, path: tuning, start: "### Waiting for more writes", advice: "Use batching=adaptive", hasChange: true},
+		{number: 6, path: tuning, start: "If the leader's disk stalls", advice: "Use raft-loop=early-apply. Its downtime is"},
 	}
-	require.Len(t, shellBlocks(text), len(tests))
 	for _, tt := range tests {
 		t.Run(strconv.Itoa(tt.number), func(t *testing.T) {
-			claim := keyResults[tt.number]
-			out, err := newSandbox(t).command(t.Context(), shellBlocks(claim)[0].commands+" --cores 0").CombinedOutput()
+			_, text, found := strings.Cut(readDocument(t, tt.path), "\n"+tt.start)
+			require.True(t, found)
+			claim, _, _ := strings.Cut(text, "```sh")
+			command := shellBlocks(text)[0].commands
+			assert.NotContains(t, command, "--cores", "key results must come from the default model")
+			out, err := newSandbox(t).command(t.Context(), command+" --cores 0").CombinedOutput()
 			require.NoError(t, err, "%s", out)
 			report := strings.Join(strings.Fields(string(out)), " ")
 			require.Contains(t, report, tt.advice)

@@ -101,7 +101,7 @@ func TestReadme(t *testing.T) {
 			}
 			assert.Empty(t, indentedCommandPattern.FindAllString(text, -1), "commands belong in fenced sh blocks")
 			if path == "README.md" {
-				assert.GreaterOrEqual(t, executed, 7, "number of commands that were run")
+				assert.GreaterOrEqual(t, executed, 5, "number of commands that were run")
 			}
 		})
 	}
@@ -248,6 +248,9 @@ func TestDocumentedNamesExist(t *testing.T) {
 		}
 	}
 	isSetting["real-target"] = true // a key of a preset, which looks like a setting
+	for _, name := range experiment.PresetNames() {
+		isSetting[name] = true
+	}
 	isMetric := make(map[string]bool)
 	for name := range node.MetricNames() {
 		isMetric[strings.Replace(name, "_nanos", "_seconds", 1)] = true

@@ -1,6 +1,6 @@
 // Package presettest compares the presets hashicorp-raft and etcd-raft with their real targets. Both
 // sides run in virtual time on the same links and disks, and computing takes no time. `make accuracy`
-// writes such a comparison into docs/accuracy.md.
+// writes such a comparison into docs/accuracy.md, and the key results under all presets into docs/tuning.md.
 package presettest
 
 import (
