@@ -84,7 +84,7 @@ func TestHelpFitsAScreen(t *testing.T) {
 // settingsPointer matches the line with which a help refers to the command that lists the settings.
 var settingsPointer = regexp.MustCompile(`; "([^"]+)" lists them.*`)
 
-// The full help describes no more settings than the short one. Every flag that it leaves out is listed by
+// The full help describes only the settings that the short one names. Every flag that it leaves out is listed by
 // the command that both of them name.
 func TestHelpPointsToTheSettings(t *testing.T) {
 	settings := new(experiment.DefaultSettings(experiment.NewRegistry())).All()
@@ -92,9 +92,11 @@ func TestHelpPointsToTheSettings(t *testing.T) {
 		t.Run(cmd.Name(), func(t *testing.T) {
 			_, short, _ := raftbench(t.Context(), cmd.Name(), "--help")
 			_, full, _ := raftbench(t.Context(), "help", cmd.Name())
-			inShort, inFull := findAll(flagName, short), findAll(flagName, full)
+			inFull := findAll(flagName, full)
 			for _, s := range settings {
-				assert.Equal(t, slices.Contains(inShort, s.Name), slices.Contains(inFull, s.Name), s.Name)
+				if slices.Contains(inFull, s.Name) {
+					assert.Regexp(t, "--"+s.Name+`\s`, short)
+				}
 			}
 
 			listed := inFull

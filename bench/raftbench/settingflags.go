@@ -119,7 +119,7 @@ func (f *runFlags) addSettingFlags(cmd *cobra.Command, groups ...cli.FlagGroup) 
 	for _, s := range new(experiment.DefaultSettings(experiment.NewRegistry())).All() {
 		value := settingFlag{setting: s, cmd: cmd, add: f.addSetting}
 		cmd.Flags().VarP(value, s.Name, settingShorthands[s.Name], s.Usage)
-		listsIt := func(g cli.FlagGroup) bool { return g.Scope != cli.ShortHelp && slices.Contains(g.Flags, s.Name) }
+		listsIt := func(g cli.FlagGroup) bool { return slices.Contains(g.Flags, s.Name) }
 		if !slices.ContainsFunc(groups, listsIt) {
 			others.Flags = append(others.Flags, s.Name)
 		}
