@@ -187,11 +187,15 @@ func compareVariants(t *testing.T, subject string, r keyResult) *report.Report {
 	t.Helper()
 	flags := fmt.Sprintf("%s %s %s --metric %s --seed 1", subject, r.load, r.variants[subject], r.metric)
 	t.Logf("%s --events %q", flags, r.events)
-	dir, output, _ := storestest.Try(t, flags, r.events) // a run fails if both variants are overloaded
+	dir, output, runErr := storestest.Try(t, flags, r.events)
 	t.Log(output)
 	run, err := all.Load(dir)
 	require.NoError(t, err)
 	require.True(t, run.Run.Complete)
+	require.Empty(t, run.Run.Violations())
+	if baseline := run.Variant(run.Run.MeasuredVariants()[0].ID); !baseline.Overloaded {
+		require.NoError(t, runErr)
+	}
 	return run
 }
 
