@@ -7,7 +7,7 @@ import (
 )
 
 // Version is the version of raftlab. It must match the first entry of CHANGELOG.md.
-const Version = "0.9.0"
+const Version = "0.10.0"
 
 // commit and dirty are set by -ldflags -X in the Makefile, because the build may run without
 // -buildvcs.
