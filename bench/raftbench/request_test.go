@@ -119,7 +119,7 @@ func TestTheCommandOfARemedyGivesItsSettings(t *testing.T) {
 			counters[counter] = 1
 		}
 	}
-	for _, args := range loadsToExplain(t) {
+	for _, args := range testutil.FewIfShort(t, loadsToExplain(t)) {
 		r := parseRequest(t, strings.Fields(args+" --explain")...).Without("topology")
 		load := expandRequest(t, r)
 		m, _ := load.WithChanges(slices.Concat(load.Reversals(), load.Changes(counters)))

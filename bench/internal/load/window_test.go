@@ -13,6 +13,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"raftlab/internal/testutil"
 )
 
 // burstyLink returns a handler that carries 100 ops/s in order, and acknowledges them in batches whose
@@ -127,7 +129,7 @@ func batchingLink(batchSize int, delay time.Duration) handler {
 func TestShortWindowDoesNotExceedTheLink(t *testing.T) {
 	const delay = 50 * time.Millisecond
 	withheld := map[bool]int{}
-	for seed := range uint64(250) {
+	for _, seed := range testutil.FewIfShort(t, testutil.SeedsFrom(0, 250)) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		c := testPlan()
 		c.Seed = seed

@@ -148,11 +148,12 @@ func TestLawOfOverload(t *testing.T) {
 
 // A window of 5 s has 15 large values at the capacity of this link, which is 296 ops/s.
 func TestCurveWithFewLargeValues(t *testing.T) {
+	testutil.SkipIfShort(t)
 	const load = "--keys 20 --link-delay 2ms --link-bandwidth 200kB/s --value-size 16 --large-value-size 60KiB " +
 		"--large-value-ratio 0.01 --rate 100,200,300,400,500 --seed "
 	highest := regexp.MustCompile(`The highest sustained rate was (\d+) ops/s`)
 	inconclusive := 0
-	for _, seed := range testutil.FewIfShort(t, []string{"4", "1", "2", "3", "5"}) {
+	for _, seed := range []string{"1", "2", "3", "4", "5"} {
 		o, _ := runSimulation(t, load+seed)
 		match := highest.FindStringSubmatch(o.report())
 		require.NotNil(t, match)
@@ -223,7 +224,7 @@ func TestLoadThatOnlyTimesOut(t *testing.T) {
 
 // If the user's clients cannot send the rate, nothing is known about the cluster.
 func TestLackOfClientsIsNoOverloadOfTheCluster(t *testing.T) {
-	for flags, tt := range map[string]struct {
+	for flags, tt := range testutil.OnlyIfShort(t, map[string]struct {
 		report string
 		code   int
 	}{
@@ -237,7 +238,7 @@ func TestLackOfClientsIsNoOverloadOfTheCluster(t *testing.T) {
 		},
 		"--link-delay 50ms -c 2 --rate 40 -d 1s --repetitions 4 --explain": {report: `=> The load is out of clients`},
 		"--link-delay 50ms -c 8,64 --rate 100 -d 2s --repetitions 1":       {report: `clients=8 is out of clients`},
-	} {
+	}, "--link-delay 50ms -c 8 --rate 20,100 -d 2s") {
 		o, _ := runSimulation(t, "--seed 1 --keys 1 "+flags)
 		assert.Regexp(t, tt.report, o.report())
 		assert.NotContains(t, o.stdout+o.stderr, "overloaded", flags)
