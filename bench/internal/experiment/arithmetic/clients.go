@@ -33,7 +33,8 @@ func (m *model) clientLimitsFor(alone steps, bounds ...steps) (l limits) {
 // and has a number of turns in flight.
 //
 // The first client to arrive starts a turn alone, and the others wait for the next. So the clients split into groups
-// until the stage is always busy: there is one for each turn in flight, and one that waits.
+// until the stage is always busy: there is one for each turn in flight, and one that waits. That does not hold if a
+// group can catch up with another, because a few clients then go on together for many turns.
 func (m *model) turns(inFlight float64) float64 {
 	return min(float64(m.Load.Clients), inFlight+1) / inFlight
 }
@@ -60,38 +61,51 @@ func (m *model) writeTurns() (bounds []steps) {
 	}
 	clients, fsync := float64(m.Load.Clients), m.leader.DiskDelay.Seconds()
 	if !m.appliesEarly() {
+		turns := m.turns(1)
+		if m.leader.loopWaits() && m.varies() { // groups whose acknowledgments arrive during one fsync go on together
+			turns = 1
+		}
 		bounds = append(bounds, steps{
-			{name: "fsync", seconds: fsync, times: m.writes * m.turns(1)},
+			{name: "fsync", seconds: fsync, times: m.writes * turns},
 			{name: "write to the disk", seconds: transfer(m.write, m.leader.DiskBandwidth), times: m.writes * clients},
 		})
 	}
-	if m.quorum == 0 {
+	if m.quorum == 0 || m.varies() {
 		return bounds
 	}
 
-	untilAck := func(f member) float64 { return m.luckyRoundTrip(&f) + m.luckyFsync(&f) }
+	untilAck := func(f member) float64 { return f.roundTrip() + f.DiskDelay.Seconds() }
 	f := nthLowest(slices.Clone(m.followers), m.quorum, untilAck)
-	// A write takes the turn of whichever followers are free first, so those that a quorum can spare add turns.
-	choice := float64(len(m.followers)) / float64(m.quorum)
-	appends := float64(m.leader.InflightMessages)
-	add("append", untilAck(f), m.turns(choice*appends))
-	if m.isUnary() {
-		add("unary RPC", m.luckyRoundTrip(&f), m.turns(choice))
+	// Followers that differ in speed commit the groups at varying intervals.
+	if !slices.ContainsFunc(m.followers, func(other member) bool { return untilAck(other) != untilAck(f) }) {
+		// A write takes the turn of whichever followers are free first, so those that a quorum can spare add turns.
+		choice := float64(len(m.followers)) / float64(m.quorum)
+		add("append", untilAck(f), m.turns(choice*float64(m.leader.InflightMessages)))
+		if m.isUnary() {
+			add("unary RPC", f.roundTrip(), m.turns(choice))
+		}
 	}
 
 	switch {
 	case !m.leader.loopWaits():
 		// The appends in flight queue up for its disk. No formula tells how many there are if some clients read.
-		if f.isSerial() && m.reads == 0 {
-			add("follower's fsync", m.luckyFsync(&f), appends*m.turns(appends))
+		if appends := float64(m.leader.InflightMessages); f.isSerial() && m.reads == 0 {
+			add("follower's fsync", f.DiskDelay.Seconds(), appends*m.turns(appends))
 		}
-	case m.leader.DiskDelayP99 <= m.leader.DiskDelay && untilAck(f) > fsync:
-		// The acknowledgment just misses the end of an fsync, and waits for the next. If fsyncs vary, it often does not.
+	case untilAck(f) > fsync:
+		// The acknowledgment just misses the end of an fsync, and waits for the next.
 		fsyncs := 3.0 // the one in flight, the write's own, and that next one
 		if m.leader.isSerial() {
 			fsyncs++ // the follower's begins only after the leader's
 		}
-		add("fsync", fsync, min(clients-1, fsyncs)) // with no client to spare, the disk can fall idle
+		add("fsync", fsync, min(clients/2, fsyncs)) // unless each group has a client to spare, the disk can fall idle
 	}
 	return bounds
+}
+
+// varies reports whether any fsync or link of the cluster takes a random time.
+func (m *model) varies() bool {
+	return slices.ContainsFunc(append([]member{m.leader}, m.followers...), func(n member) bool {
+		return n.DiskDelayP99 > n.DiskDelay || n.link.LinkJitter > 0
+	})
 }

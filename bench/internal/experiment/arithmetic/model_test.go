@@ -181,7 +181,8 @@ func TestCeilingOfClients(t *testing.T) {
 		slowDisk + "raft-loop=early-apply nodes=2":                     20,
 		slowDisk + linger:                                              14,
 		blocking:                                                       30,
-		blocking + "disk-delay-p99=12ms":                               20,
+		blocking + "disk-delay@2+3=1ms disk-delay-p99@1=12ms":          10,
+		slowDisk + "disk-delay-p99=12ms":                               20,
 		blocking + "disk-delay@2+3=1ms":                                20,
 		blocking + "raft-loop=serial":                                  40,
 		serial + "raft-loop@1=async":                                   1000, // each client's append has its own fsync
@@ -189,17 +190,19 @@ func TestCeilingOfClients(t *testing.T) {
 		serial + "raft-loop@1=async op=mixed":                          10, // only the leader's fsyncs count
 		longLink + "inflight-messages=1":                               15,
 		longLink + "inflight-messages=1 nodes=2":                       20,
-		unary:                                                          15,
-		unary + "op=get":                                               20,
-		unary + "op=get calls=batched":                                 10,
-		longLink + "op=get inflight-read-rounds=1":                     20,
-		longLink + "op=get inflight-read-rounds=10":                    11,
+		longLink + "inflight-messages=1 link-delay@3=8ms":              10,
+		longLink + "inflight-messages=1 nodes=2 link-jitter=1ms":       10,
+		unary:                          15,
+		unary + "op=get":               20,
+		unary + "op=get calls=batched": 10,
+		longLink + "op=get inflight-read-rounds=1":  20,
+		longLink + "op=get inflight-read-rounds=10": 11,
 	} {
 		cases = append(cases, ceilingCase{settings, "clients", 100 * 1000 / milliseconds})
 	}
 	checkCeilings(t, append(cases,
 		ceilingCase{slowDisk + "clients=1", "clients", 100},
-		ceilingCase{blocking + "clients=3", "clients", 150},
+		ceilingCase{blocking + "clients=4", "clients", 200},
 		ceilingCase{slowDisk + "chunking=paced chunk-size=512", "clients", 0},
 	))
 
