@@ -35,7 +35,7 @@ func pairCandidates(run *results.Run, r *answer.Result) []answer.Comparison {
 		return slices.Clone(r.Declared)
 	case len(good) > 0 && baseline.Advice != answer.Use:
 		return gainsOf(good)
-	case len(good) == 0 && baseline.Advice != answer.Avoid && r.MainTradeOff() != nil:
+	case len(good) == 0 && r.Kind != answer.AvoidLosers && baseline.Advice != answer.Avoid && r.MainTradeOff() != nil:
 		return []answer.Comparison{*r.MainTradeOff().Gain}
 	case baseline.Defeat != nil:
 		return []answer.Comparison{*baseline.Defeat}

@@ -92,6 +92,11 @@ func TestDecidingPair(t *testing.T) {
 			run:  runtest.WithTails(threeValues(), times(1), times(0.1), times(0.5)),
 			want: "a=3 against a=1",
 		},
+		"a loser, if a rival with few trials may end a trade-off": {
+			run: withSmallLatencies(
+				of(speeds{"a=1": times(1), "a=2": times(2), "a=3": times(2)[:2], "a=4": times(0.1)}), 1, 10, 1, 10),
+			want: "a=4 against a=1",
+		},
 		"a sweep does not move on to a load that cannot be compared": {
 			run:  withDoubt("v02", runtest.Of(speeds{"clients=1": times(1), "clients=2": times(2), "clients=4": times(3)})),
 			want: "clients=4 against clients=1",
