@@ -202,9 +202,10 @@ func TestRecoveryIsNoOverload(t *testing.T) {
 // A simulated comparison of uneven clusters ends on its counts, unless a follower is falling behind.
 func TestUnevenClustersCountTheirWindows(t *testing.T) {
 	testutil.SkipIfShort(t)
-	// Both loads write about 1,000 entries of 1.1 kB per second, for which the link is 10% too slow.
+	// Both loads write about 1.08 MB/s, for which the link is 12% too slow. In the longest window, the lag then grows
+	// by nearly twice the half second that a verdict needs.
 	const cluster = "--seed 1 --repetitions 1 --value-size 1KiB --keys 40 --link-delay 2ms --link-delay@3 30ms " +
-		"--link-bandwidth@3 1MB/s --value-compressibility 0.6 --compression zstd,none "
+		"--link-bandwidth@3 950kB/s --value-compressibility 0.6 --compression zstd,none "
 	for _, load := range []string{"--rate 1000", "--clients 4"} {
 		o, run := runSimulation(t, cluster+load)
 		assert.Contains(t, o.report(), "compression=none has a follower that falls behind")
