@@ -19,6 +19,8 @@ import (
 // the life of a closed socket on Linux.
 const maxLinger = time.Minute
 
+var errProcessEnded = errors.New("the sender has stopped")
+
 // Route describes what the bytes of a [Conn] have to cross. It needs a NIC, a Link or both. Its
 // functions must be safe for concurrent use.
 type Route struct {
@@ -37,7 +39,8 @@ type Route struct {
 	// bounds them.
 	MaxInFlight int
 	// Process, if not nil, is done once the sender has stopped or was killed. From then on, its closed
-	// connections discard their bytes in flight, even if it shares a real process with others.
+	// connections discard their bytes in flight, even if it shares a real process with others. Unless
+	// the route is synchronous, a write then fails instead of waiting for it.
 	Process context.Context
 }
 
@@ -109,6 +112,14 @@ func NewConn(conn net.Conn, route Route) *Conn {
 		tcp:           sender{cubic: newCubic()},
 	}
 	c.incoming = &pipe{gate: newGate(nil), ctx: ctx, deliver: c.passToReader}
+	if route.Process != nil && !route.Synchronous {
+		// grpc-go closes a connection only once its writer has finished, which would delay the end of a killed node.
+		stop := context.AfterFunc(route.Process, func() { c.outgoing.fail(errProcessEnded) })
+		c.cancel = func() {
+			stop()
+			cancel()
+		}
+	}
 	return c
 }
 

@@ -218,6 +218,20 @@ func TestStoppedProcessLosesItsBytesInFlight(t *testing.T) {
 	})
 }
 
+func TestStoppedProcessDoesNotWaitForItsLink(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, _ := connect(t, New(1))
+		process, stop := context.WithCancel(t.Context())
+		link := shaper.New(distance, 0, 0, nil)
+		a = shaper.NewConn(a, shaper.Route{Link: func() *shaper.Shaper { return link }, MaxInFlight: 1, Process: process})
+		defer a.Close()
+		time.AfterFunc(distance/2, stop)
+		start := time.Now()
+		require.Error(t, errorOf(a.Write([]byte{1, 2})))
+		assert.Equal(t, distance/2, time.Since(start))
+	})
+}
+
 // assertReaderLearnsFirst breaks a connection that is being read and written.
 func assertReaderLearnsFirst(t *testing.T, conn net.Conn, fault func()) {
 	t.Helper()
