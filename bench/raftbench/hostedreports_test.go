@@ -27,7 +27,8 @@ func TestReportsOfHostedStoreLeaveRaftkvOut(t *testing.T) {
 	const wal = "--storage wal --disk-delay 5ms "
 
 	for name, tt := range map[string]struct{ flags, events, want, wantNot string }{
-		"load":       {flags: wal + "-c 16", want: "4 writes per fsync"},
+		// The edges of the window can separate a write from its fsync.
+		"load":       {flags: wal + "-c 16", want: ` (3\.9\d?|4|4\.0\d) writes per fsync`},
 		"in memory":  {flags: "-c 16 --op mixed --verify", want: "wire-B/op", wantNot: "fsyncs/op"},
 		"comparison": {flags: wal + "-c 16 --vary batch=4,8 --set leader=2", want: "Use batch=8"},
 		"TCP":        {flags: "-c 16 --tcp-buffer 2MiB,4MiB", want: "never filled the buffer"},
@@ -48,7 +49,7 @@ func TestReportsOfHostedStoreLeaveRaftkvOut(t *testing.T) {
 			run, err := rundir.Read(out)
 			require.NoError(t, err)
 
-			assert.Contains(t, text, tt.want)
+			assert.Regexp(t, tt.want, text)
 			assert.Contains(t, text, "clients call toy directly")
 			foreign := []string{"Stages", "from the log", "from a snapshot", "per append", "raftbench run"}
 			if tt.wantNot != "" {
