@@ -40,7 +40,7 @@ type Route struct {
 	MaxInFlight int
 	// Process, if not nil, is done once the sender has stopped or was killed. From then on, its closed
 	// connections discard their bytes in flight, even if it shares a real process with others. Unless
-	// the route is synchronous, a write then fails instead of waiting for it.
+	// the route is synchronous, a write that the route would hold up then fails.
 	Process context.Context
 }
 

@@ -103,7 +103,7 @@ func (m *model) writeTurns() (bounds []steps) {
 	return bounds
 }
 
-// varies reports whether any fsync or link of the cluster takes a random time.
+// varies reports whether the delay of any fsync or link of the cluster is random.
 func (m *model) varies() bool {
 	return slices.ContainsFunc(append([]member{m.leader}, m.followers...), func(n member) bool {
 		return n.DiskDelayP99 > n.DiskDelay || n.link.LinkJitter > 0
