@@ -115,7 +115,17 @@ func TestMemberMoves(t *testing.T) {
 	for _, m := range members[1:] {
 		stopNode(t, m.Node)
 	}
+	// The kernel may hand out the old ports again, unless they are in use.
+	var oldPorts []net.Listener
+	for _, addr := range []string{members[1].Addr(), members[1].PeerAddr()} {
+		if l, err := new(net.ListenConfig).Listen(ctx, "tcp", addr); err == nil { // or else another test has it
+			oldPorts = append(oldPorts, l)
+		}
+	}
 	moved := startNode(t, 2, dataDir(2))
+	for _, l := range oldPorts {
+		require.NoError(t, l.Close())
+	}
 	recorded := func(n *testNode) func() bool {
 		return func() bool { return proto.Equal(n.Membership().Member(2), moved.self) }
 	}
