@@ -224,11 +224,11 @@ func TestStoppedProcessDoesNotWaitForItsLink(t *testing.T) {
 		process, stop := context.WithCancel(t.Context())
 		link := shaper.New(distance, 0, 0, nil)
 		a = shaper.NewConn(a, shaper.Route{Link: func() *shaper.Shaper { return link }, MaxInFlight: 1, Process: process})
-		defer a.Close()
 		time.AfterFunc(distance/2, stop)
 		start := time.Now()
 		require.Error(t, errorOf(a.Write([]byte{1, 2})))
 		assert.Equal(t, distance/2, time.Since(start))
+		require.NoError(t, a.Close())
 	})
 }
 
