@@ -12,6 +12,7 @@ import (
 	"runtime"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -105,12 +106,14 @@ func startBuggyNode(h *target.Host) (target.Node, error) {
 	return n, nil
 }
 
+// hoarded keeps the memory of hoard alive. The compiler would drop a runtime.KeepAlive from its endless loop.
+var hoarded atomic.Pointer[[300 << 20]byte]
+
 // hoard takes more than the memory that measureBug allows, and leaves the trial no time to finish.
 func hoard() {
-	block := make([]byte, 300<<20)
+	hoarded.Store(new([300 << 20]byte))
 	runtime.GC()
-	for {
-		runtime.KeepAlive(block)
+	for { //nolint:staticcheck // a goroutine that waited would let the virtual clock reach a timeout first
 	}
 }
 
