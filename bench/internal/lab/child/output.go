@@ -44,7 +44,7 @@ func (e *excerpt) Write(b []byte) (int, error) {
 // child has printed nothing but notes.
 func (e *excerpt) String() string {
 	head, tail := e.head, e.tail
-	if len(tail) <= tailSize {
+	if e.size <= headSize+tailSize {
 		if text := string(head) + string(tail); lastLine(text) != "" {
 			return text
 		}
