@@ -386,7 +386,10 @@ func TestHostedNodesAreProfiledInRealTime(t *testing.T) {
 	}
 	useHostedTargets(t)
 	var dir string
-	run, _, err := tryExecute(t, hostedExperiment("target: buggy, bug: spin, topology: in-process", ""), func(o *options) {
+	source := hostedExperiment("target: buggy, bug: spin, topology: in-process", "")
+	// On few cores, each step of a put waits until a spinning goroutine is preempted.
+	source = strings.Replace(source, "duration: 300ms", "duration: 3s", 1)
+	run, _, err := tryExecute(t, source, func(o *options) {
 		dir = o.Dir.Path
 		o.experiment.Measure.ProfileDuration = time.Second
 	})
