@@ -48,6 +48,9 @@ func (m *model) readTurns() []steps {
 	if m.isUnary() {
 		rounds = 1
 	}
+	if rounds > 1 && m.hasJitter() { // one round in flight can catch up with another
+		return nil
+	}
 	return []steps{{{name: "round of heartbeats", seconds: m.heartbeatRound(), times: m.reads * m.turns(rounds)}}}
 }
 
@@ -105,7 +108,11 @@ func (m *model) writeTurns() (bounds []steps) {
 
 // varies reports whether the delay of any fsync or link of the cluster is random.
 func (m *model) varies() bool {
-	return slices.ContainsFunc(append([]member{m.leader}, m.followers...), func(n member) bool {
-		return n.DiskDelayP99 > n.DiskDelay || n.link.LinkJitter > 0
-	})
+	hasTail := func(n member) bool { return n.DiskDelayP99 > n.DiskDelay }
+	return m.hasJitter() || hasTail(m.leader) || slices.ContainsFunc(m.followers, hasTail)
+}
+
+// hasJitter reports whether the delay of the link to any follower is random.
+func (m *model) hasJitter() bool {
+	return slices.ContainsFunc(m.followers, func(f member) bool { return f.link.LinkJitter > 0 })
 }

@@ -197,6 +197,11 @@ func TestCeilingOfClients(t *testing.T) {
 		unary + "op=get calls=batched": 10,
 		longLink + "op=get inflight-read-rounds=1":  20,
 		longLink + "op=get inflight-read-rounds=10": 11,
+
+		longLink + "op=get inflight-read-rounds=1 link-jitter=3ms": 16,
+		longLink + "op=get inflight-read-rounds=2 link-jitter=3ms": 8,
+
+		longLink + slowDisk + "op=get inflight-read-rounds=2 disk-delay-p99=30ms": 15,
 	} {
 		cases = append(cases, ceilingCase{settings, "clients", 100 * 1000 / milliseconds})
 	}
