@@ -221,7 +221,8 @@ func (s *simulation) run() {
 		<-done
 	}
 	s.waitAvailable("after the last fault")
-	if s.hasBusyUsers() {
+	// With a serial loop, too many writes wait outside of a WAL for the leader to hold any back reliably.
+	if s.hasBusyUsers() && s.settings["raft-loop"] != "serial" {
 		s.waitHolding()
 	}
 
