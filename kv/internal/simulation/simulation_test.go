@@ -3,7 +3,7 @@
 // read and write, and an administrator who changes the membership. A seed determines all faults.
 //
 //	RAFTLAB_SEED=7 go test -count=1 -v ./kv/internal/simulation # run one seed and log all events
-//	RAFTLAB_SOAK=1 go test -timeout 0 ./kv/internal/simulation  # run new seeds for about 15 minutes
+//	RAFTLAB_SOAK=1 go test -timeout 0 ./kv/internal/simulation  # run new seeds for 20 to 40 minutes
 //
 // The seed does not control goroutine scheduling, so a rare failure may take several attempts to
 // reproduce.
