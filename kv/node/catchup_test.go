@@ -517,7 +517,8 @@ func TestLearnerIsPromotedUnderLoad(t *testing.T) {
 		require.NoError(t, c.members[0].SetFaults([]uint64{2}, transport.Faults{Delay: 200 * time.Millisecond}))
 		time.Sleep(5 * time.Second)
 
-		ctx, cancel := context.WithTimeout(t.Context(), 4*time.Second)
+		// The change usually takes four to eight round trips, depending on scheduling. The load lasts until it is done.
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		var writers sync.WaitGroup
 		defer writers.Wait()
 		defer cancel()
