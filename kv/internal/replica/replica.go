@@ -330,9 +330,9 @@ func (r *Replica) enqueueCall(f func(*core)) {
 
 // callCore schedules f like enqueueCall and waits for it to reply.
 //
-// If ctx is done first, callCore schedules cancel and returns the reply that cancel triggers, or
-// just returns the context's error if cancel is nil. If the replica stops first, it returns
-// ErrUnknownOutcome if f has run and ErrStopped if it has not.
+// If ctx is already done, f does not run. If ctx is done before the reply, callCore schedules cancel and
+// returns the reply that cancel triggers, or just returns the context's error if cancel is nil. If the
+// replica stops first, it returns ErrUnknownOutcome if f has run and ErrStopped if it has not.
 func callCore[T any](
 	ctx context.Context, r *Replica, f func(c *core, reply func(T, error)), cancel func(c *core, cause error),
 ) (T, error) {
@@ -341,6 +341,9 @@ func callCore[T any](
 		err   error
 	}
 	var zero T
+	if err := ctx.Err(); err != nil {
+		return zero, err
+	}
 	results := make(chan result, 2)
 	reply := func(value T, err error) { results <- result{value: value, err: err} }
 	called := false // only read after r.done is closed

@@ -443,6 +443,20 @@ func TestCallInterruptedByStop(t *testing.T) {
 	assert.ErrorIs(t, err, ErrStopped, "a call after the replica stopped")
 }
 
+// Node.Kill stops a replica with a context that is already done. If a call reached the core all the same,
+// the killed leader could hand over, and a failover would have no downtime.
+func TestCallWithDoneContextHasNoEffect(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, all := startReplicas(t, 3, nil)
+		formCluster(t, all)
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel()
+		require.ErrorIs(t, all[0].HandOver(ctx, 2), context.Canceled)
+		synctest.Wait()
+		assert.EqualValues(t, 1, all[1].Leader())
+	})
+}
+
 // After a fatal error, committed writes that were not applied fail with an unknown outcome.
 func TestFatalErrorNotifiesWaiters(t *testing.T) {
 	r, err := New(testConfig(1), storage.NewMemory(), kv.NewStore())
