@@ -33,7 +33,9 @@ func TestMain(m *testing.M) {
 		os.Exit(1)
 	}
 	flag.Parse()
-	if !testing.Short() {
+	if testing.Short() {
+		testutil.CollectGarbageRarely() // not for the long tests, whose clusters have large heaps
+	} else {
 		if err := testutil.Build(context.Background(), binDir, "raftlab/cmd/raftkv", "raftlab/cmd/raftbench"); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			os.Exit(1)

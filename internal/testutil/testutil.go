@@ -52,9 +52,10 @@ func SkipWithOneLoopbackAddress(t testing.TB) {
 	require.NoError(t, l.Close())
 }
 
-// ConfigureForSimulation suits the Go runtime to a test binary that computes in fake time. Such
-// tests have a small heap and much garbage, so by default they would collect it all the time.
-func ConfigureForSimulation() { debug.SetGCPercent(800) }
+// CollectGarbageRarely suits the Go runtime to a test binary that mostly computes, such as one that
+// simulates clusters or renders reports. Such tests have a small heap and much garbage, so by default
+// they spend up to half of their time on collecting it.
+func CollectGarbageRarely() { debug.SetGCPercent(800) }
 
 // Build builds main packages into dir. It leaves out the debug information, which takes the linker
 // longer than the program itself. Stack traces and profiles don't need it. Flags of go build may

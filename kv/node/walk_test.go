@@ -56,7 +56,7 @@ func TestWalk(t *testing.T) {
 
 func TestWalkAllPairs(t *testing.T) {
 	testutil.ForSeeds(t, nil, 1, func(t *testing.T, seed uint64) { // a seed takes a minute
-		testutil.ConfigureForSimulation()
+		testutil.CollectGarbageRarely()
 		for i, settings := range pairwiseSettings(rand.New(rand.NewPCG(seed, 0))) {
 			t.Run(fmt.Sprint(i), func(t *testing.T) {
 				t.Logf("nodes:\n%s", strings.Join(settings[:], "\n"))

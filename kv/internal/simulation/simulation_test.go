@@ -29,7 +29,7 @@ import (
 )
 
 func TestSimulation(t *testing.T) {
-	testutil.ConfigureForSimulation()
+	testutil.CollectGarbageRarely()
 	fixed := testutil.SeedsFrom(0, 7)
 	if testing.Short() {
 		fixed = fixed[:1]

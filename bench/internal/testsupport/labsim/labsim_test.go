@@ -95,7 +95,7 @@ func TestMain(m *testing.M) {
 	testutil.SkipPackageIfRace("they simulate long runs of the lab, whose own tests use the detector")
 	// This starts the runtime's signal goroutine, which must not be started inside a synctest bubble.
 	cli.IgnoreSIGPIPE()
-	testutil.ConfigureForSimulation()
+	testutil.CollectGarbageRarely()
 	// In fake time, goroutines mostly take turns, and waking another thread for each costs more than
 	// it gains. The variable keeps open loops from raising the number again.
 	runtime.GOMAXPROCS(1)

@@ -1,0 +1,12 @@
+package overview
+
+import (
+	"testing"
+
+	"raftlab/internal/testutil"
+)
+
+func TestMain(m *testing.M) {
+	testutil.CollectGarbageRarely()
+	m.Run()
+}

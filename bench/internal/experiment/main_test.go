@@ -1,0 +1,12 @@
+package experiment
+
+import (
+	"testing"
+
+	"raftlab/internal/testutil"
+)
+
+func TestMain(m *testing.M) {
+	testutil.CollectGarbageRarely()
+	m.Run()
+}
