@@ -48,7 +48,7 @@ func (m *model) readTurns() []steps {
 	if m.isUnary() {
 		rounds = 1
 	}
-	if rounds > 1 && m.hasJitter() { // one round in flight can catch up with another
+	if rounds > 1 && m.linksVary() { // one round in flight can catch up with another
 		return nil
 	}
 	return []steps{{{name: "round of heartbeats", seconds: m.heartbeatRound(), times: m.reads * m.turns(rounds)}}}
@@ -109,10 +109,11 @@ func (m *model) writeTurns() (bounds []steps) {
 // varies reports whether the delay of any fsync or link of the cluster is random.
 func (m *model) varies() bool {
 	hasTail := func(n member) bool { return n.DiskDelayP99 > n.DiskDelay }
-	return m.hasJitter() || hasTail(m.leader) || slices.ContainsFunc(m.followers, hasTail)
+	return m.linksVary() || hasTail(m.leader) || slices.ContainsFunc(m.followers, hasTail)
 }
 
-// hasJitter reports whether the delay of the link to any follower is random.
-func (m *model) hasJitter() bool {
-	return slices.ContainsFunc(m.followers, func(f member) bool { return f.link.LinkJitter > 0 })
+// linksVary reports whether the delay of the link to any follower is random. A lost packet counts, because
+// those behind it wait for its retransmission and then arrive together.
+func (m *model) linksVary() bool {
+	return slices.ContainsFunc(m.followers, func(f member) bool { return f.link.LinkJitter > 0 || f.link.LinkLoss > 0 })
 }

@@ -192,6 +192,7 @@ func TestCeilingOfClients(t *testing.T) {
 		longLink + "inflight-messages=1 nodes=2":                       20,
 		longLink + "inflight-messages=1 link-delay@3=8ms":              10,
 		longLink + "inflight-messages=1 nodes=2 link-jitter=1ms":       10,
+		longLink + "inflight-messages=2 nodes=2 link-loss=0.005":       10,
 		unary:                          15,
 		unary + "op=get":               20,
 		unary + "op=get calls=batched": 10,
@@ -200,6 +201,7 @@ func TestCeilingOfClients(t *testing.T) {
 
 		longLink + "op=get inflight-read-rounds=1 link-jitter=3ms": 16,
 		longLink + "op=get inflight-read-rounds=2 link-jitter=3ms": 8,
+		longLink + "op=get inflight-read-rounds=2 link-loss=0.005": 10,
 
 		longLink + slowDisk + "op=get inflight-read-rounds=2 disk-delay-p99=30ms": 15,
 	} {
