@@ -54,7 +54,10 @@ func (s *clusterService) Init(ctx context.Context, _ *clusterv1.InitRequest) (*c
 		return resp, s.errors.Status(rejectedf(
 			"a node with join set bootstraps a cluster with the other initial members: see raftkv cluster status"))
 	}
-	var err error
+	err := ctx.Err()
+	if err != nil {
+		return resp, s.errors.Status(err)
+	}
 	resp.ClusterId, resp.Created, err = s.member.createCluster(ctx, s.member.self)
 	if err == nil {
 		err = s.waitUntilInitialized(ctx, resp.GetCreated())

@@ -131,6 +131,16 @@ func TestClientStaysInItsCluster(t *testing.T) {
 	assert.Zero(t, keys, "keys in the other cluster")
 }
 
+func TestExpiredInitCreatesNoCluster(t *testing.T) {
+	n := startNode(t, 1, nil)
+	ctx, cancel := context.WithDeadline(t.Context(), time.Now())
+	defer cancel()
+	_, err := n.newClusterService(0).Init(ctx, nil)
+	assert.Equal(t, codes.DeadlineExceeded, status.Code(err))
+	assert.NotContains(t, err.Error(), "may still complete")
+	assert.Zero(t, n.member.ClusterID())
+}
+
 // Init doesn't create a cluster if another endpoint already has one or is unreachable.
 func TestInitFindsOtherClusters(t *testing.T) {
 	ctx := testutil.Context(t)
