@@ -66,7 +66,7 @@ func New(cfg Config, h Handler) *Transport {
 
 // Close stops sending and receiving, discards queued messages and partial snapshots, and waits for
 // the transport's goroutines to exit. Call it before stopping the gRPC server gracefully, because
-// the server waits for the transport's RPCs.
+// the server waits for the transport's RPCs. It may be called more than once.
 func (t *Transport) Close() {
 	t.peersMu.Lock()
 	t.markClosed()

@@ -40,7 +40,7 @@ type Route struct {
 	MaxInFlight int
 	// Process, if not nil, is done once the sender has stopped or was killed. From then on, its closed
 	// connections discard their bytes in flight, even if it shares a real process with others. Unless
-	// the route is synchronous, a write that the route would hold up then fails.
+	// the route is synchronous, so do its open ones, and a write that the route would hold up then fails.
 	Process context.Context
 }
 
@@ -297,6 +297,9 @@ func (c *Conn) mayBeAlert(b []byte) bool {
 }
 
 func (c *Conn) writeToSocket(p *packet) error {
+	if process := c.route.Process; process != nil && !c.route.Synchronous && process.Err() != nil {
+		return errProcessEnded // grpc-go may take a while to close the connection
+	}
 	_, err := c.wire.Write(*p.data)
 	return err
 }

@@ -218,6 +218,21 @@ func TestStoppedProcessLosesItsBytesInFlight(t *testing.T) {
 	})
 }
 
+func TestStoppedProcessDeliversNothingBeforeItsClose(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, b := connect(t, New(1))
+		process, stop := context.WithCancel(t.Context())
+		link := shaper.New(distance, 0, 0, nil)
+		a = shaper.NewConn(a, shaper.Route{Link: func() *shaper.Shaper { return link }, Process: process})
+		require.NoError(t, errorOf(a.Write([]byte{1})))
+		stop()
+		time.AfterFunc(2*distance, func() { _ = a.Close() })
+		got, err := io.ReadAll(b)
+		require.NoError(t, err)
+		assert.Empty(t, got)
+	})
+}
+
 func TestStoppedProcessDoesNotWaitForItsLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, _ := connect(t, New(1))

@@ -87,3 +87,23 @@ func TestForwardingAndHTTPCrossTheInterface(t *testing.T) {
 		})
 	})
 }
+
+// A node that stops lifts the limit of its interface, which must not speed up the last bytes of a killed one.
+func TestKilledNodeLosesTheQueueOfItsInterface(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startVirtualCluster(t, 3, "nic-bandwidth", "100kB/s")
+		writer := c.newClient(t, 1, true)
+		ctx, cancel := context.WithTimeout(t.Context(), 150*time.Millisecond)
+		defer cancel()
+		require.Error(t, putOp(10_000)(ctx, writer, 'a'), "two copies take 200 ms")
+
+		start := time.Now()
+		c.members[0].Kill()
+		assert.Zero(t, time.Since(start), "the kill has waited for the interface")
+
+		c.untilNewLeader(t)
+		got, err := c.newClient(t, 2, true).Get(t.Context(), []byte("ka"), client.ReadLinearizable)
+		require.NoError(t, err)
+		assert.False(t, got.GetFound())
+	})
+}

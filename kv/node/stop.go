@@ -123,6 +123,9 @@ func (n *Node) shutdown(ctx context.Context, wasStarted bool) {
 	n.forwarder.Stop()
 	n.kv.Stop()
 
+	if ctx.Err() != nil { // a killed node loses the Raft messages that are queued for its interface
+		n.transport.Close()
+	}
 	n.transport.ReleaseNIC()
 	n.drainClients(ctx)
 	n.transport.Close()
