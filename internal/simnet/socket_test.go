@@ -204,33 +204,21 @@ func TestKilledHostLosesItsBytesInFlight(t *testing.T) {
 
 // A node that runs in the process of others has no host that could be disconnected.
 func TestStoppedProcessLosesItsBytesInFlight(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		a, b := connect(t, New(1))
-		process, stop := context.WithCancel(t.Context())
-		link := shaper.New(distance, 0, 0, nil)
-		a = shaper.NewConn(a, shaper.Route{Link: func() *shaper.Shaper { return link }, Process: process})
-		require.NoError(t, errorOf(a.Write([]byte{1})))
-		require.NoError(t, a.Close())
-		time.AfterFunc(distance/2, stop)
-		got, err := io.ReadAll(b)
-		require.NoError(t, err)
-		assert.Empty(t, got)
-	})
-}
-
-func TestStoppedProcessDeliversNothingBeforeItsClose(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		a, b := connect(t, New(1))
-		process, stop := context.WithCancel(t.Context())
-		link := shaper.New(distance, 0, 0, nil)
-		a = shaper.NewConn(a, shaper.Route{Link: func() *shaper.Shaper { return link }, Process: process})
-		require.NoError(t, errorOf(a.Write([]byte{1})))
-		stop()
-		time.AfterFunc(2*distance, func() { _ = a.Close() })
-		got, err := io.ReadAll(b)
-		require.NoError(t, err)
-		assert.Empty(t, got)
-	})
+	for _, closeAfter := range []time.Duration{0, 2 * distance} {
+		synctest.Test(t, func(t *testing.T) {
+			a, b := connect(t, New(1))
+			process, stop := context.WithCancel(t.Context())
+			link := shaper.New(distance, 0, 0, nil)
+			a = shaper.NewConn(a, shaper.Route{Link: func() *shaper.Shaper { return link }, Process: process})
+			require.NoError(t, errorOf(a.Write([]byte{1})))
+			time.AfterFunc(distance/2, stop)
+			time.Sleep(closeAfter)
+			require.NoError(t, a.Close())
+			got, err := io.ReadAll(b)
+			require.NoError(t, err)
+			assert.Empty(t, got, "closed after %v", closeAfter)
+		})
+	}
 }
 
 func TestStoppedProcessDoesNotWaitForItsLink(t *testing.T) {
