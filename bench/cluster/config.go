@@ -26,11 +26,6 @@ const (
 	External     = "external"      // the cluster already exists, and is neither started nor stopped
 )
 
-// Processes is the former name of [MultiProcess].
-//
-// Deprecated: Use [MultiProcess].
-const Processes = MultiProcess
-
 // Values of [Config.TLS].
 const (
 	TLSOff = "off" // all connections are plaintext
@@ -43,7 +38,7 @@ const maxBasePort = 64_500
 // Config describes a cluster. The zero value describes three nodes in this process.
 type Config struct {
 	// Topology determines where the nodes run. The default is [InProcess].
-	Topology string `setting:"topology" role:"scenario" values:"in-process,multi-process,simulated,kubernetes,external" aliases:"processes=multi-process" evidence:"always" usage:"where the nodes run. in-process: in the process of the load generator; multi-process: each in a child process; simulated: in virtual time, where each node has its own cores; kubernetes: in Kubernetes pods; external: in an existing cluster, whose addresses are given with --endpoints"`
+	Topology string `setting:"topology" role:"scenario" values:"in-process,multi-process,simulated,kubernetes,external" evidence:"always" usage:"where the nodes run. in-process: in the process of the load generator; multi-process: each in a child process; simulated: in virtual time, where each node has its own cores; kubernetes: in Kubernetes pods; external: in an existing cluster, whose addresses are given with --endpoints"`
 	// Nodes is the number of nodes. The default is 3.
 	Nodes int `setting:"nodes" role:"guarantee" when:"managed-cluster" min:"1" max:"9" evidence:"always" usage:"number of nodes in the cluster"`
 	// Cores is the number of standard cores that each node of the [Simulated] topology has. It can
@@ -133,8 +128,7 @@ type RemoteNodes interface {
 }
 
 func (c *Config) setDefaults() {
-	topology, _ := setting.Lookup(c, "topology")
-	c.Topology = topology.Unalias(cmp.Or(c.Topology, InProcess))
+	c.Topology = cmp.Or(c.Topology, InProcess)
 	c.Nodes = cmp.Or(c.Nodes, 3)
 	c.Node = c.Node.WithDefaults()
 	c.TLS = cmp.Or(c.TLS, TLSOff)

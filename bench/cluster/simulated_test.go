@@ -56,7 +56,7 @@ func TestSimulatedRejects(t *testing.T) {
 			_, err := cluster.Start(t.Context(), cfg)
 			assert.ErrorContains(t, err, want)
 		}
-		for _, topology := range []string{"", cluster.MultiProcess, "processes"} { // the last one is an alias
+		for _, topology := range []string{"", cluster.MultiProcess} {
 			_, err := cluster.Start(t.Context(), cluster.Config{Topology: topology})
 			assert.ErrorContains(t, err, "use topology=simulated")
 		}

@@ -78,19 +78,3 @@ func TestUnusedEndpointsAreNoted(t *testing.T) {
 	f.noteUnusedEndpoints(cmd)
 	assert.Empty(t, out.String())
 }
-
-func TestProcessesMeansMultiProcess(t *testing.T) {
-	for _, tt := range []struct{ file, flags string }{
-		{flags: "--topology processes"},
-		{flags: "--topology processes,in-process"},
-		{flags: "--set topology=processes"},
-		{flags: "--vary topology=processes,in-process"},
-		{file: "fixed: {topology: processes}"},
-		{file: "vary: {topology: [processes, in-process]}\nbaseline: {topology: multi-process}"},
-		{file: "vary: {topology: [multi-process, in-process]}\nbaseline: {topology: processes}"},
-	} {
-		v := firstVariant(t, experimentFile(t, "name: x\n"+tt.file), tt.flags)
-		assert.Equal(t, "multi-process", v.Config["topology"], "%+v", tt)
-		assert.NotContains(t, v.Name, "processes")
-	}
-}

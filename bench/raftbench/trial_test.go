@@ -115,7 +115,7 @@ func checkStages(try *attempt, name string, trial *results.Trial, v *results.Var
 	}
 	writes := stages.Writes
 	assert.Positive(try, writes.Count, name)
-	assert.Contains(try, writes.Stages, "commit", name)
+	assert.Contains(try, writes.Stages, "replication", name)
 	assert.Len(try, writes.Slowest, len(writes.Stages), name)
 	assert.GreaterOrEqual(try, writes.Response.SlowestNs, writes.Response.MeanNs, name)
 	assert.Positive(try, writes.Service.MeanNs, name)

@@ -25,7 +25,6 @@
 //	usage    help text
 //	default  the value that SetDefaults assigns, in the syntax of Setting.Set
 //	values   the allowed values, separated by commas
-//	aliases  other names that Setting.Set accepts for values, as in "old=new,older=new"
 //	synonyms what other software calls the setting, separated by commas; errors suggest it for these names
 //	min      the minimum value; with the prefix "0|", zero is allowed too
 //	max      the maximum value

@@ -16,21 +16,11 @@ import (
 //
 // If value is invalid, Set returns an [*Error], and the content of the field is unspecified.
 func (s Setting) Set(value string) error {
-	problem, err := s.parse(s.Unalias(value))
+	problem, err := s.parse(value)
 	if err == nil {
 		return nil
 	}
 	return Errorf(s.Name, strconv.Quote(value), "%s", problem)
-}
-
-// Unalias returns the value for which name is an alias, or name itself if it is not an alias.
-func (s Setting) Unalias(name string) string {
-	for _, pair := range splitList(s.aliasesTag) {
-		if alias, value, _ := strings.Cut(pair, "="); alias == name {
-			return value
-		}
-	}
-	return name
 }
 
 // parse stores value in the field. If it fails, problem explains the error in the form of

@@ -66,7 +66,6 @@ func parseTag(tag reflect.StructTag) Setting {
 		Evidence:         splitList(cmp.Or(tag.Get("evidence"), tag.Get("limit"))),
 		Limit:            splitList(tag.Get("limit")),
 		SavesOnlyCPU:     tag.Get("saves") == "cpu",
-		aliasesTag:       tag.Get("aliases"),
 		synonymsTag:      tag.Get("synonyms"),
 		defaultTag:       tag.Get("default"),
 		minTag:           tag.Get("min"),
@@ -79,7 +78,7 @@ func parseTag(tag reflect.StructTag) Setting {
 // tagKeys are the keys that parseTag reads, and those of the common encodings.
 var tagKeys = []string{
 	"setting", "usage", "source", "values", "group", "role", "scope", "because", "when", "auto", "evidence", "limit",
-	"saves", "aliases", "synonyms", "default", "min", "max", "nonzero", "needs", "json", "yaml", "toml",
+	"saves", "synonyms", "default", "min", "max", "nonzero", "needs", "json", "yaml", "toml",
 }
 
 // tagPair matches one key:"value" of a struct tag, whose keys package reflect cannot list.
