@@ -89,8 +89,8 @@ func TestStages(t *testing.T) {
 					added("stage_append_nanos") >= committed && after["entries_per_message"].GetSum() >= 2*committed &&
 					sampleCount(after["round_trip_nanos"]) > 0
 			})
-			parts := []string{"queue", "flow_control", "replication", "disk", "commit", "apply", "respond"}
-			for _, stage := range append([]string{"append"}, parts...) {
+			parts := []string{"queue", "flow_control", "replication", "disk", "apply", "respond"}
+			for _, stage := range append([]string{"append", "commit"}, parts...) {
 				h := after["stage_"+stage+"_nanos"]
 				n := sampleCount(h) - sampleCount(before[h.GetName()])
 				sum := h.GetSum() - before[h.GetName()].GetSum()

@@ -1,8 +1,6 @@
 package analysis
 
 import (
-	"slices"
-
 	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/analysis/answer/stage"
 	"raftlab/bench/internal/results"
@@ -60,9 +58,6 @@ func (s *Samples) excessOfStages(path stage.Path, subset stage.Subset) float64 {
 	return max(0, -s.Estimate(path.Remainder().Key(subset)).Center)
 }
 
-// commitParts are the stages that Commit stands for.
-var commitParts = []stage.Stage{stage.FlowControl, stage.Replication, stage.Disk}
-
 // largestIncrease returns the stage whose mean increases the most from faster to slower, and that
 // increase in nanoseconds. It considers only increases that are significant after a Bonferroni
 // correction, and returns 0 if there are none.
@@ -72,30 +67,16 @@ var commitParts = []stage.Stage{stage.FlowControl, stage.Replication, stage.Disk
 func largestIncrease(
 	faster, slower *Samples, stages []stage.Stage, subset stage.Subset,
 ) (largest stage.Stage, ns float64) {
-	// The parts of the commit can be compared only if both variants have timed them throughout.
-	commitKey := stage.Commit.Key(subset)
-	isUnsplit := faster.Estimate(commitKey).Center > 0 || slower.Estimate(commitKey).Center > 0
-	stages = slices.DeleteFunc(slices.Clone(stages), func(s stage.Stage) bool {
-		if isUnsplit {
-			return slices.Contains(commitParts, s)
-		}
-		return s == stage.Commit
-	})
-
 	level := 1 - (1-stats.Confidence)/float64(len(stages))
 	var second, moved float64
 	for _, s := range stages {
-		parts := []stage.Stage{s}
-		if s == stage.Commit {
-			parts = append(parts, commitParts...)
-		}
-		increase := increaseOf(faster, slower, subset, level, parts...).Center
+		increase := increaseOf(faster, slower, subset, level, s).Center
 		second = max(second, min(ns, increase))
 		if increase > ns {
 			largest = s
 			ns = increase
 		}
-		moved += increaseOf(slower, faster, subset, level, parts...).Center
+		moved += increaseOf(slower, faster, subset, level, s).Center
 	}
 	if ns-moved < second {
 		return "", 0
@@ -103,12 +84,12 @@ func largestIncrease(
 	return largest, ns - moved
 }
 
-// increaseOf returns the difference between the times that two variants report for some stages together.
-// It is zero unless the slower one's trials take significantly longer there.
-func increaseOf(faster, slower *Samples, subset stage.Subset, level float64, stages ...stage.Stage) stats.Estimate {
-	from, fromTrials := faster.timeIn(stages, subset)
-	to, toTrials := slower.timeIn(stages, subset)
-	paired := stats.PairedDifference(toTrials, fromTrials, level)
+// increaseOf returns the difference between the times that two variants report for a stage. It is
+// zero unless the slower one's trials take significantly longer there.
+func increaseOf(faster, slower *Samples, subset stage.Subset, level float64, s stage.Stage) stats.Estimate {
+	key := s.Key(subset)
+	from, to := faster.Estimate(key), slower.Estimate(key)
+	paired := stats.PairedDifference(slower.values[key], faster.values[key], level)
 	switch {
 	case from.N == 0 || paired.Lo <= 0: // Lo is 0 without an interval
 		return stats.Estimate{}
@@ -116,19 +97,4 @@ func increaseOf(faster, slower *Samples, subset stage.Subset, level float64, sta
 		return stats.Estimate{Center: to.Center - from.Center, N: paired.N}
 	}
 	return paired.WithCenter(to.Center - from.Center)
-}
-
-// timeIn returns the time in some stages together, over all repetitions and in each.
-func (s *Samples) timeIn(stages []stage.Stage, subset stage.Subset) (sum stats.Estimate, sums []float64) {
-	first := s.Estimate(stages[0].Key(subset))
-	sum = stats.Estimate{Center: first.Center, N: first.N}
-	sums = slices.Clone(s.values[stages[0].Key(subset)])
-	for _, stage := range stages[1:] {
-		sum.Center += s.Estimate(stage.Key(subset)).Center
-		parts := s.values[stage.Key(subset)]
-		for i := range min(len(sums), len(parts)) {
-			sums[i] += parts[i]
-		}
-	}
-	return sum, sums
 }

@@ -248,28 +248,6 @@ func TestSlowestStagesNeedSamples(t *testing.T) {
 	}
 }
 
-// With an older release, the commit is one stage. That is no reason to blame it.
-func TestAttributionAcrossReleases(t *testing.T) {
-	split := func(diskMs float64) *results.Breakdown {
-		return timed(map[string]float64{"flow_control": 3, "replication": 1, "disk": diskMs, "commit": 0, "apply": 1})
-	}
-	unsplit := func(commitMs, applyMs float64) *results.Breakdown {
-		return timed(map[string]float64{"commit": commitMs, "apply": applyMs})
-	}
-	for _, tt := range []struct {
-		name           string
-		faster, slower *results.Breakdown
-		want           stage.Stage
-	}{
-		{name: "the old release applies more slowly", faster: split(1), slower: unsplit(5, 3), want: stage.Apply},
-		{name: "the old release commits more slowly", faster: split(1), slower: unsplit(9, 1), want: stage.Commit},
-		{name: "the new release commits more slowly", faster: unsplit(5, 1), slower: split(5), want: stage.Commit},
-	} {
-		got := blamedStage(results.MetricThroughput, &results.Stages{Writes: tt.faster}, &results.Stages{Writes: tt.slower})
-		assert.Equal(t, tt.want, got, tt.name)
-	}
-}
-
 // timed returns 2,000 requests that all spend the given milliseconds in each stage.
 func timed(msByStage map[string]float64) *results.Breakdown {
 	b := &results.Breakdown{Count: 2000, Stages: slices.Sorted(maps.Keys(msByStage))}

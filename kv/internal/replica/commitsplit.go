@@ -43,14 +43,11 @@ type release struct {
 	at time.Duration // relative to core.startTime
 }
 
-// unknownDiskWait stands for the wait of a node that does not state it, as in release 0.3.0.
-const unknownDiskWait time.Duration = -1
-
 // diskWaitBlock is the number of acknowledgments whose stated waits share one allocation.
 const diskWaitBlock = 512
 
 // attachDiskWait states the wait in m if it acknowledges entries. It uses RejectHint, which Raft
-// reads only in a rejection, so older nodes ignore it.
+// reads only in a rejection.
 func (c *core) attachDiskWait(m *raftpb.Message, wait time.Duration) {
 	if !isAcknowledgment(m) {
 		return
@@ -63,11 +60,8 @@ func (c *core) attachDiskWait(m *raftpb.Message, wait time.Duration) {
 	*m.RejectHint = uint64(max(0, wait))
 }
 
-// diskWaitOf returns the wait that an acknowledgment states, or unknownDiskWait.
+// diskWaitOf returns the wait that an acknowledgment states.
 func diskWaitOf(m *raftpb.Message) time.Duration {
-	if m.RejectHint == nil {
-		return unknownDiskWait
-	}
 	return time.Duration(min(m.GetRejectHint(), math.MaxInt64))
 }
 
@@ -193,18 +187,14 @@ func (c *core) pendingBetween(after, last uint64) []*pendingEntry {
 	return c.pending[first:end]
 }
 
-// commitSplit holds the parts of the commit stage. All of it is unsplit if the deciding node did not
-// state its wait, and none of it otherwise.
-type commitSplit struct{ flowControl, replication, disk, unsplit time.Duration }
+// commitSplit holds the parts of the commit stage.
+type commitSplit struct{ flowControl, replication, disk time.Duration }
 
-func (s commitSplit) total() time.Duration { return s.flowControl + s.replication + s.disk + s.unsplit }
+func (s commitSplit) total() time.Duration { return s.flowControl + s.replication + s.disk }
 
 // splitCommit divides the time from the proposal of p until its commit, which Raft reported at
 // reportedAt. The entry of a sole voter is committed earlier than that, as soon as it is stored.
 func (p *pendingEntry) splitCommit(reportedAt time.Duration) commitSplit {
-	if p.diskWait == unknownDiskWait {
-		return commitSplit{unsplit: reportedAt - p.proposedAt}
-	}
 	s := commitSplit{flowControl: max(0, p.releasedAt()-p.proposedAt-p.syncBeforeSend)}
 	rest := reportedAt - p.proposedAt - s.flowControl
 	// No node can have waited for longer than it has had the entry, whatever it states.

@@ -237,20 +237,6 @@ func TestStagesOfSequentialWrites(t *testing.T) {
 			delays: delays{link: 2 * ms, disks: []int{3, 10, 10}, config: func(c *Config) { c.Loop = LookupLoop("serial") }},
 			want:   stageTimes{"disk": 13, "replication": 4},
 		},
-		"followers state no wait to a loop that waits": {
-			delays: delays{link: 2 * ms, disks: []int{1, 10, 10}, tamper: stating(nil), config: func(c *Config) {
-				c.Loop = LookupLoop("blocking")
-			}},
-			want: stageTimes{"commit": 14},
-		},
-		"followers state no wait": {
-			delays: delays{link: 2 * ms, disks: []int{1, 10, 10}, tamper: stating(nil)},
-			want:   stageTimes{"commit": 14},
-		},
-		"followers state no wait, but the leader comes last": {
-			delays: delays{link: 2 * ms, disks: []int{30, 10, 10}, tamper: stating(nil)},
-			want:   stageTimes{"disk": 30},
-		},
 		"followers state an impossible wait": {
 			delays: delays{link: 2 * ms, disks: []int{1, 10, 10}, tamper: stating(new(uint64(math.MaxUint64)))},
 			want:   stageTimes{"disk": 14},
@@ -428,7 +414,7 @@ func TestSoleVoterHasNoReplicationOrFlowControl(t *testing.T) {
 	}
 	h := all[0].Histograms()
 	testutil.Eventually(t, "the writes are recorded", func() bool { return h.Writes.Snapshot().Count() == 2 })
-	for _, stage := range []string{"flow_control", "replication", "disk", "commit"} {
+	for _, stage := range []string{"flow_control", "replication", "disk"} {
 		assert.NotContains(t, stagesOf(h.Writes, 0), stage)
 	}
 	assert.Zero(t, h.Commit.Snapshot().Sum)

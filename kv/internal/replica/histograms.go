@@ -13,12 +13,9 @@ import (
 //
 // On the leader, the queue, commit, apply and respond stages record one sample per command and add
 // up to the total latency. The append stage is the leader's own write, which overlaps the commit stage.
-// The flow control, replication and disk stages divide the commit stage, unless the deciding
-// acknowledgment does not say how; see splitCommit. For a paced write, the commit stage begins with
-// its arrival, unless the leader is the only voter. On a follower, the step and durable stages record
-// one sample per entry.
-//
-// In Writes, the part named commit is only the time that could not be divided.
+// The flow control, replication and disk stages divide the commit stage; see splitCommit. For a paced
+// write, the commit stage begins with its arrival, unless the leader is the only voter. On a follower,
+// the step and durable stages record one sample per entry.
 type Histograms struct {
 	CommandsPerEntry    metric.Histogram `histogram:"commands_per_entry" usage:"number of commands in a proposed entry"`
 	CommandsPerProposal metric.Histogram `histogram:"commands_per_proposal" usage:"number of commands in a proposal"`
@@ -44,7 +41,7 @@ type Histograms struct {
 
 func newHistograms() *Histograms {
 	return &Histograms{
-		Writes: metric.NewBreakdown("queue", "flow_control", "replication", "disk", "commit", "apply", "respond"),
+		Writes: metric.NewBreakdown("queue", "flow_control", "replication", "disk", "apply", "respond"),
 		Reads:  metric.NewBreakdown("confirm", "catchup"),
 	}
 }
@@ -93,17 +90,15 @@ func (h *Histograms) recordWrites(p *pendingEntry, committedAt, appliedAt, respo
 	apply := int64(appliedAt - p.proposedAt - split.total())
 	respond := int64(respondedAt - appliedAt)
 
-	if p.diskWait != unknownDiskWait {
-		h.FlowControl.RecordN(int64(split.flowControl), uint64(len(p.refs)))
-		h.Replication.RecordN(int64(split.replication), uint64(len(p.refs)))
-		h.Disk.RecordN(int64(split.disk), uint64(len(p.refs)))
-	}
+	h.FlowControl.RecordN(int64(split.flowControl), uint64(len(p.refs)))
+	h.Replication.RecordN(int64(split.replication), uint64(len(p.refs)))
+	h.Disk.RecordN(int64(split.disk), uint64(len(p.refs)))
 	h.Apply.RecordN(apply, uint64(len(p.refs)))
 	h.Respond.RecordN(respond, uint64(len(p.refs)))
 	for _, a := range p.arrivals {
 		queue := int64(p.proposedAt - a.at)
 		h.Writes.RecordParts(a.writes, queue, int64(split.flowControl), int64(split.replication), int64(split.disk),
-			int64(split.unsplit), apply, respond)
+			apply, respond)
 	}
 }
 

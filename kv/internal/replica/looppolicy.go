@@ -178,7 +178,7 @@ func (c *core) recordQueueWait(e peerEvent) {
 	switch {
 	case e.hasEntries():
 		l.queueWaits[m.GetIndex()+uint64(len(m.Entries))] = wait
-	case isAcknowledgment(m) && diskWaitOf(m) != unknownDiskWait:
+	case isAcknowledgment(m):
 		c.attachDiskWait(m, diskWaitOf(m)+wait)
 	}
 }

@@ -173,36 +173,10 @@ func breakdown(histogram string, nodes ...*nodeStages) *results.Breakdown {
 	if len(stages) == 0 {
 		return nil
 	}
-	b := &results.Breakdown{
+	return &results.Breakdown{
 		Count:   requests.Count(),
 		Stages:  stages,
 		Mean:    requests.PartMeans(0, 1),
 		Slowest: requests.PartMeans(1-results.SlowestShare, 1),
 	}
-	// Release 0.4.0 reports flow control and replication as one stage, so only its whole commit stage
-	// can be compared with that of another build.
-	if slices.Contains(stages, "network") {
-		mergeStage(b, "network", "commit")
-		mergeStage(b, "disk", "commit")
-	}
-	return b
-}
-
-// mergeStage adds one stage of b to another and removes it, if b has both.
-func mergeStage(b *results.Breakdown, from, into string) {
-	source := slices.Index(b.Stages, from)
-	target := slices.Index(b.Stages, into)
-	if source < 0 || target < 0 {
-		return
-	}
-	merge := func(times []float64) []float64 {
-		if len(times) != len(b.Stages) {
-			return nil
-		}
-		times[target] += times[source]
-		return slices.Delete(times, source, source+1)
-	}
-	b.Mean = merge(b.Mean)
-	b.Slowest = merge(b.Slowest)
-	b.Stages = slices.Concat(b.Stages[:source], b.Stages[source+1:])
 }

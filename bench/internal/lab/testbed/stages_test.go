@@ -158,16 +158,3 @@ func TestStagesExcludeSuspensions(t *testing.T) {
 		assert.EqualValues(t, 1, stages.OnFollowers["frame_bytes"].Count, "only durations are discarded")
 	}
 }
-
-func TestLeaderWithoutFlowControlStageHasAWholeCommit(t *testing.T) {
-	h := metric.NewBreakdown("queue", "disk", "network", "commit", "apply", "respond") // as in release 0.4.0
-	h.RecordParts(100, 1, 20, 300, 4000, 5, 6)
-	leader := emptyNodeStages()
-	leader.histograms[writeHistogram] = h.Snapshot()
-	leader.parts[writeHistogram] = h.Parts
-
-	b := breakdown(writeHistogram, leader)
-	require.Equal(t, []string{"queue", "commit", "apply", "respond"}, b.Stages)
-	require.InDeltaSlice(t, []float64{1, 4320, 5, 6}, b.Mean, 1e-6)
-	require.InDeltaSlice(t, b.Mean, b.Slowest, 1e-6)
-}

@@ -50,11 +50,6 @@ var stageInfos = map[stage.Stage]stageInfo{
 		description: "the wait for fsyncs on the node that the commit waited for last",
 		spent:       "waiting for the disk",
 	},
-	stage.Commit: {
-		name:        "commit",
-		description: "flow control, replication and disk together, where the nodes did not tell them apart",
-		spent:       "waiting for the commit",
-	},
 	stage.Apply: {
 		name:        "apply",
 		description: "from committed until applied to the leader's state machine",

@@ -16,7 +16,6 @@ var stageColors = map[stage.Stage]int{
 	stage.Respond:     4,
 	stage.WriteUnsent: 5,
 	stage.GetUnsent:   5,
-	stage.Commit:      6,
 	stage.FlowControl: 7,
 }
 

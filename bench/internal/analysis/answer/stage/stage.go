@@ -38,7 +38,6 @@ const (
 	FlowControl Stage = "write/flow_control" // from then until released to the node that completed the commit
 	Replication Stage = "write/replication"  // from then until committed, except for Disk
 	Disk        Stage = "write/disk"         // the wait for fsyncs on that node
-	Commit      Stage = "write/commit"       // those three together, where a node of an older release took part
 	Apply       Stage = "write/apply"        // from committed until applied on the leader
 	Respond     Stage = "write/respond"      // from applied until the handler has the response
 
@@ -67,11 +66,8 @@ const (
 
 // knownStages has the stages of each path in their order.
 var knownStages = map[Path][]Stage{
-	WritePath: {
-		WriteUnsent, Queue, FlowControl, Replication, Disk, Commit, Apply,
-		Respond, WriteClient,
-	},
-	GetPath: {GetUnsent, Confirm, CatchUp, GetClient},
+	WritePath: {WriteUnsent, Queue, FlowControl, Replication, Disk, Apply, Respond, WriteClient},
+	GetPath:   {GetUnsent, Confirm, CatchUp, GetClient},
 }
 
 // Stage returns the stage of the path that the nodes report under the given name.
