@@ -99,7 +99,7 @@ func TestReportOfInvalidRun(t *testing.T) {
 	}{
 		"missing":      {dir: "/nonexistent/run", code: exitUsage, want: `run "/nonexistent/run" not found`},
 		"empty":        {dir: t.TempDir(), code: exitUsage, want: "neither a run directory nor the name or ID of a run"},
-		"newer schema": {dir: newer, code: exitUsage, want: "has schema 99, but this build reads only"},
+		"newer schema": {dir: newer, code: exitUsage, want: "has schema 99, but the newest that this"},
 		"unreadable":   {dir: unreadable, code: exitFailed, want: "is a directory"},
 	} {
 		t.Run(name, func(t *testing.T) {

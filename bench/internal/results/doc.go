@@ -36,6 +36,7 @@
 //
 // # Compatibility
 //
-// A build reads only its own [Schema]. A run may come from someone else, so [Run.Validate] checks its references
-// before anything follows them.
+// Users keep runs as baselines, so every release reads those since [Schema] 10 in full. Prefer a new optional field
+// to a new schema. A run may come from someone else, so [Run.Validate] checks its references before anything follows
+// them.
 package results

@@ -20,8 +20,11 @@ import (
 // errors, although the file does not have it.
 var embeddedStruct = regexp.MustCompile(`\b[A-Z]\w*\.`)
 
+// minSchema is the first schema that every later release reads. It never rises.
+const minSchema = 10
+
 // Read reads and validates run.json in a run directory. It returns a *UsageError if the file is
-// missing or corrupt, or if its schema is not [results.Schema].
+// missing or corrupt, or if its schema is below 10 or above [results.Schema].
 func Read(dir string) (*results.Run, error) {
 	path := filepath.Join(dir, RunFile)
 	data, err := os.ReadFile(path) //nolint:gosec // the caller chooses the directory
@@ -36,9 +39,15 @@ func Read(dir string) (*results.Run, error) {
 	var version struct {
 		Schema int `json:"schema"`
 	}
-	if json.Unmarshal(data, &version) == nil && version.Schema != results.Schema {
-		return nil, results.Usagef("%s has schema %d, but this build reads only schema %d; "+
-			"open its report.html, use the build that wrote it, or repeat the run", path, version.Schema, results.Schema)
+	if json.Unmarshal(data, &version) == nil {
+		switch {
+		case version.Schema > results.Schema:
+			return nil, results.Usagef("%s has schema %d, but the newest that this build reads is %d; "+
+				"upgrade raftbench, or open its report.html", path, version.Schema, results.Schema)
+		case version.Schema < minSchema:
+			return nil, results.Usagef("%s has schema %d, but the oldest that this build reads is %d; "+
+				"open its report.html, use the build that wrote it, or repeat the run", path, version.Schema, minSchema)
+		}
 	}
 
 	run := &results.Run{}

@@ -36,8 +36,8 @@ func TestReadRunRejectsInvalidFiles(t *testing.T) {
 		},
 		"older schema": {
 			json: encode(func(r *results.Run) { r.Schema = 5 }),
-			want: fmt.Sprintf("run.json has schema 5, but this build reads only schema %d; "+
-				"open its report.html, use the build that wrote it, or repeat the run", results.Schema),
+			want: "run.json has schema 5, but the oldest that this build reads is 10; " +
+				"open its report.html, use the build that wrote it, or repeat the run",
 		},
 		"older schema with other field types": {
 			json: `{"started": "today", "warnings": ["busy"], "schema": 4}`,
