@@ -106,8 +106,8 @@ type verdicts struct {
 		Failed, Overloaded      bool
 	}
 	Results []struct {
-		Kind, Metric, Baseline, Best string
-		Rows                         []struct {
+		Kind, Baseline, Best string
+		Rows                 []struct {
 			Variant, Advice string
 			Comparison      struct{ Verdict string }
 		}

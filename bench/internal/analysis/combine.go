@@ -3,7 +3,6 @@ package analysis
 import (
 	"slices"
 
-	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
@@ -12,6 +11,8 @@ import (
 type series struct {
 	rule    results.Rule
 	samples map[int]results.Sample // by the index of the repetition
+
+	hidesDowntime bool // in any trial
 }
 
 // record adds a trial's sample of a metric, if it has one. All metrics enter the analysis here,
@@ -26,10 +27,7 @@ func (s *Samples) record(metric string, rule results.Rule, t *results.Trial) {
 	}
 	s.series[metric].samples[t.Repetition-1] = sample
 	s.values.set(metric, t.Repetition, sample.Value)
-	if rule.Kind == results.KindMergedHistogram {
-		counted := s.SampleCounts[metric].Samples + uint64(sample.Weight)
-		s.SampleCounts[metric] = answer.SampleCount{Quantile: rule.Quantile, Samples: counted}
-	}
+	s.series[metric].hidesDowntime = s.series[metric].hidesDowntime || s.Variant.HidesDowntime(t, metric)
 }
 
 // recordMean records a trial's mean over so many units.

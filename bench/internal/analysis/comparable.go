@@ -35,6 +35,8 @@ func (s *Samples) speedups() []float64 {
 // baseline's, or nil if it can.
 func CheckComparable(metric string, v, baseline *Samples) *warning.Warning {
 	return cmp.Or(
+		checkWithheld(metric, v),
+		checkWithheld(metric, baseline),
 		CheckCensored(metric, v),
 		CheckCensored(metric, baseline),
 		CheckReliable(v),

@@ -148,7 +148,7 @@ func setMetric(c *answer.Curve, metric string, variants []*Samples) {
 	var values [][]float64
 	for _, v := range variants {
 		e := v.Estimate(metric)
-		if e.N == 0 || metric != c.Metrics[0] && !v.Supports(metric, e) {
+		if e.N == 0 {
 			continue
 		}
 		c.Point(v.Variant.ID).Metrics[metric] = e

@@ -179,7 +179,7 @@ func TestMetricsOfCurvePoint(t *testing.T) {
 	few := inTrials("v01", setOperations(100))
 	assert.NotContains(t, firstPoint(), results.MetricPeakMemory, "it was not measured")
 	assert.NotContains(t, firstPoint(few), results.MetricP99, "it has too few samples")
-	assert.Contains(t, firstPoint(few, judgedBy(results.MetricP99)), results.MetricP99, "the curve is about it")
+	assert.NotContains(t, firstPoint(few, judgedBy(results.MetricP99)), results.MetricP99, "even if the curve is about it")
 
 	bound := firstPoint(inTrials("v01", censor(results.MetricThroughput)))[results.MetricThroughput]
 	assert.True(t, bound.Censored, "a band must not turn a bound into a value")

@@ -12,7 +12,7 @@
 //
 // An [Analyzer] has the [Samples] of each variant: one value of each metric for each repetition. combine.go
 // reduces them by the metric's [results.Rule], and [Samples.Estimate] adds the confidence interval. A percentile
-// with too few samples is left out, unless it is the one that the run is about.
+// is withheld if it has too few samples or hides a downtime; see percentiles.go.
 //
 // # Comparisons
 //

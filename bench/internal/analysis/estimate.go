@@ -20,10 +20,14 @@ const (
 	maxQueuePersistence = 0.05
 )
 
-// Estimate returns the value of a metric over all repetitions, with its confidence interval or range.
+// Estimate returns the value of a metric over all repetitions, with its confidence interval or range. It
+// returns the zero value for a percentile that is withheld.
 func (s *Samples) Estimate(metric string) stats.Estimate {
-	if isOfSlowestRequests(metric) {
+	switch {
+	case isOfSlowestRequests(metric):
 		return s.slowestStages[metric]
+	case s.withholds(metric):
+		return stats.Estimate{}
 	}
 
 	e := s.statistic(metric).Summary(stats.Confidence)

@@ -31,25 +31,36 @@ func isReported(run *results.Run, v *results.Variant, m *results.Metric) bool {
 	return v.Reports(m) || m.Key == run.Experiment.Metric
 }
 
-// OperationMetrics returns the metric of a variant's goal for each operation type of a mixed load. It
-// returns nil for other loads.
+// OperationMetrics returns the metric of a variant's goal for each operation type of a mixed load, or the
+// percentile that stands in for it. It returns nil for other loads.
 func (a *Analyzer) OperationMetrics(v *results.Variant) []string {
-	return v.PerOperationMetrics(a.goalOf(v).Metric)
+	g := a.Run.Design.GroupOf(v.ID)
+	var metrics []string
+	for _, metric := range v.PerOperationMetrics(g.Goal.Metric) {
+		metrics = append(metrics, a.knownPercentile(g, metric))
+	}
+	return metrics
 }
 
-// PrimaryMetric returns the metric by which a group is judged, which is that of its goal. For a percentile
-// under a mixed load, it picks the slowest operation type: a p99 over all operations would miss a type that
-// makes up less than 1% of them. It considers only the types that the whole group has.
+// PrimaryMetric returns the metric by which a group is judged. That is the one of its goal, unless that is a
+// percentile which some variant withholds.
+func (a *Analyzer) PrimaryMetric(g *results.Group) string {
+	return a.knownPercentile(g, a.goalMetric(g))
+}
+
+// goalMetric returns the metric of a group's goal. For a percentile under a mixed load, it picks the slowest
+// operation type: a p99 over all operations would miss a type that makes up less than 1% of them. It considers
+// only the types that the whole group has.
 //
 // Large values are mixed in to see what they do to the small requests. They are slower by design, and
 // too few for a high percentile, so they decide only if there is nothing else.
-func (a *Analyzer) PrimaryMetric(g *results.Group) string {
+func (a *Analyzer) goalMetric(g *results.Group) string {
 	metric := g.Goal.Metric
 	if !results.IsLatency(metric) {
 		return metric
 	}
 	variants := a.Run.VariantsOf(g)
-	candidates := xslices.Filter(a.OperationMetrics(variants[0]), func(candidate string) bool {
+	candidates := xslices.Filter(variants[0].PerOperationMetrics(metric), func(candidate string) bool {
 		return xslices.All(variants, func(v *results.Variant) bool { return v.Reports(results.MetricByKey(candidate)) })
 	})
 	if small := slices.DeleteFunc(slices.Clone(candidates), results.IsOfLargeRequests); len(small) > 0 {

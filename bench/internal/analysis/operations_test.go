@@ -24,6 +24,7 @@ func TestPrimaryMetricOfSizeClasses(t *testing.T) {
 			v.Config["rate"] = "500"
 			v.Config["large-value-ratio"] = tt.ratio
 		}
+		runtest.EditTrials(run, "", func(t *results.Trial) { t.Response["large"] = t.Response["small"] }) // enough samples
 		assert.Equal(t, tt.want, runtest.FirstResult(run).Metric, "%+v", tt)
 	}
 

@@ -65,7 +65,7 @@ type Samples struct {
 // newSamples collects a variant's measured trials. failed is run.FailedVariants().
 func newSamples(run *results.Run, v *results.Variant, failed map[string]string) *Samples {
 	s := &Samples{
-		VariantSummary: answer.VariantSummary{Variant: *v, SampleCounts: map[string]answer.SampleCount{}},
+		VariantSummary: answer.VariantSummary{Variant: *v},
 		values:         sampleTable{},
 		series:         map[string]*series{},
 		halves:         sampleTable{},
@@ -151,6 +151,7 @@ func (s *Samples) mergeHistograms() {
 func (s *Samples) addTrial(t *results.Trial, metrics []*results.Metric) {
 	s.Trials++
 	s.Samples += t.Operations
+	s.HidesDowntime = s.HidesDowntime || s.Variant.HidesDowntime(t, results.MetricP99)
 	s.countOperations(t)
 	if t.Overloaded {
 		s.OverloadedTrials++

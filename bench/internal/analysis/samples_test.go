@@ -150,12 +150,12 @@ func TestErrorRateOfRepetition(t *testing.T) {
 	}
 }
 
-// A percentile with too few samples is left out, unless the run has no result without it. The run then warns.
+// A percentile with too few samples is left out. If the run is about it, the run warns.
 func TestFewSamples(t *testing.T) {
 	few := inTrials(variantID, setOperations(100))
 	assert.NotContains(t, runtest.Summarize(pair(1, few)).Variants[1].Metrics, results.MetricP99)
 	byP99 := judgedBy(results.MetricP99)
-	assert.Contains(t, runtest.Summarize(pair(1, few, byP99)).Variants[1].Metrics, results.MetricP99)
+	assert.NotContains(t, runtest.Summarize(pair(1, few, byP99)).Variants[1].Metrics, results.MetricP99)
 
 	addControl := func(run *results.Run) { runtest.WithControl(run, baselineID, runtest.Scaled(0.1, runtest.Quiet)) }
 	for _, tt := range []struct {

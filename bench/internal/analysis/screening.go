@@ -23,7 +23,7 @@ func (a *Analyzer) Speedups(id string) (primary, secondary Speedup) {
 	v := a.samples[id]
 	g := a.Run.Design.GroupOf(id)
 	baseline := a.samples[g.Baseline]
-	metric := a.PrimaryMetric(g)
+	metric := a.goalMetric(g) // the trials that follow have more samples
 	same := Speedup{Factor: 1}
 	switch {
 	case v.FindProblem(metric, baseline) != nil:

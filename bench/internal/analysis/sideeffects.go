@@ -84,5 +84,5 @@ func haveSameLoad(v, w *Samples) bool {
 // knows reports whether a metric has enough samples, and is more than a bound.
 func (s *Samples) knows(metric string) bool {
 	e := stats.Estimate{Center: s.statistic(metric).Value}
-	return answer.IsExact(metric, e) && s.Supports(metric, e)
+	return answer.IsExact(metric, e) && !s.withholds(metric)
 }

@@ -20,7 +20,7 @@ import (
 const slowestQuantile = 1 - results.SlowestShare
 
 // estimateSlowest estimates the stages of the slowest requests of a path. It withholds them if there are
-// too few, or if those requests belong to a trial that has no stages.
+// too few, if a closed loop has omitted them, or if those requests belong to a trial that has no stages.
 func (s *Samples) estimateSlowest(path stage.Path) {
 	var trials []*results.Trial
 	var requests uint64
@@ -30,7 +30,7 @@ func (s *Samples) estimateSlowest(path stage.Path) {
 			requests += b.Requests()
 		}
 	}
-	if !answer.HasSamplesFor(slowestQuantile, requests) {
+	if !answer.HasSamplesFor(slowestQuantile, requests) || s.HidesDowntime {
 		return
 	}
 

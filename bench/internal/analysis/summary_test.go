@@ -91,6 +91,7 @@ func TestSummarizeOpenLoop(t *testing.T) {
 			l := trial.Response[results.AllOperations]
 			l.P99Ns = p99[trial.Variant] + int64(trial.Repetition)
 			trial.Response = runtest.Overall(l)
+			trial.Operations *= 2 // enough for a p99
 		}
 
 		var got []string

@@ -74,13 +74,16 @@ type VariantSummary struct {
 	// Inconclusive reports that neither of these is set, but that fewer than half of the valid trials have
 	// sustained their rate.
 	Inconclusive bool `json:"inconclusive,omitempty"`
+	// HidesDowntime reports that a closed loop has omitted the requests of a downtime. Its histograms then lack
+	// them, and it has no percentiles; see [results.Variant.HidesDowntime].
+	HidesDowntime bool `json:"hides_downtime,omitempty"`
 	// Limit is set if the variant failed because the load exceeds its message-size limit.
 	Limit *results.Limit `json:"limit,omitempty"`
 	// Error is the reason for the failure, or else the first problem that any trial recorded.
 	Error string `json:"error,omitempty"`
 	// Metrics holds the estimates over all repetitions; see [analysis.Samples.Estimate]. The keys are those
 	// of [results.Metrics] and of each [stage.Stage] and [NodeHistogram]. It omits the percentiles that have too
-	// few samples, except for the primary metric, and stages that do not add up.
+	// few samples or hide a downtime, and stages that do not add up.
 	Metrics map[string]stats.Estimate `json:"metrics"`
 	// Samples counts the acknowledged operations of all repetitions.
 	Samples uint64 `json:"samples"`
@@ -100,9 +103,6 @@ type VariantSummary struct {
 	UtilizationIsOfCatchUp bool `json:"utilization_is_of_catch_up,omitempty"`
 	// LimitsHit counts how often the nodes reached each limit in all valid trials, by the limit's name.
 	LimitsHit map[string]uint64 `json:"limits_hit,omitempty"`
-
-	// SampleCounts has the number of samples behind each percentile in Metrics, by its key.
-	SampleCounts map[string]SampleCount `json:"-"`
 }
 
 // NameInSentence returns what a sentence calls the variant beside its baseline. Only a baseline can have an empty Key.

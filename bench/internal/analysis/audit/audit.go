@@ -63,7 +63,7 @@ func checkEach(run *results.Run, check variantCheck) []warning.Warning {
 
 // checkCoordinatedOmission warns if the primary metric is a latency percentile and some variant has
 // no fixed rate. The maximum is exempt, because it shows a stall even if that delays only one
-// operation per client.
+// operation per client. So is a variant whose percentiles are withheld anyway.
 func checkCoordinatedOmission(run *results.Run) []warning.Warning {
 	m, isChosen := results.LookupMetric(run.Experiment.Metric)
 	if !isChosen || m.Quantile == 0 || m.Quantile == 1 {
@@ -72,7 +72,8 @@ func checkCoordinatedOmission(run *results.Run) []warning.Warning {
 	var closedLoop []string
 	minThroughput := math.Inf(1)
 	for _, v := range run.MeasuredVariants() {
-		if v.Rate() > 0 {
+		hidesDowntime := func(t *results.Trial) bool { return v.HidesDowntime(t, results.MetricP99) }
+		if v.Rate() > 0 || slices.ContainsFunc(run.TrialsOf(v.ID, results.TrialMeasured), hidesDowntime) {
 			continue
 		}
 		closedLoop = append(closedLoop, v.ID)
@@ -85,7 +86,7 @@ func checkCoordinatedOmission(run *results.Run) []warning.Warning {
 	if math.IsInf(minThroughput, 1) {
 		return nil
 	}
-	w := warning.CoordinatedOmission.New("metric", m.Name, "rate", int(max(1, humanize.Round(minThroughput/2))))
+	w := warning.CoordinatedOmission.New("metric", m.Name, "rate", results.OpenLoopRate(minThroughput))
 	w.Estimate.Center = minThroughput
 	return []warning.Warning{w.About(closedLoop...)}
 }

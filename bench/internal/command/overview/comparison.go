@@ -116,7 +116,7 @@ type tableColumn struct{ heading, metric string }
 // latency returns the column of the p99, or that of the p50 if any variant has too few samples for a p99.
 func (c comparison) latency() tableColumn {
 	for _, v := range c.variants {
-		if p99 := v.Metrics[results.MetricP99]; p99.Center == 0 || !v.Supports(results.MetricP99, p99) {
+		if v.Metrics[results.MetricP99].Center == 0 {
 			return tableColumn{heading: "p50", metric: results.MetricP50}
 		}
 	}

@@ -3,6 +3,7 @@ package overview
 import (
 	"maps"
 	"slices"
+	"strings"
 
 	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/experiment"
@@ -31,8 +32,9 @@ func pointlessMixedSizes(m *experiment.Matrix) string {
 // presentMixedSizes puts the tail latency of small puts beside the latency of the large ones.
 func presentMixedSizes(c comparison) finding {
 	large := tableColumn{heading: "large puts, p50", metric: results.CostToLarge("small-" + results.MetricP99)}
+	percentile := strings.TrimPrefix(results.MetricByKey(c.result.Metric).Name, "small-")
 	f := finding{
-		tables:       []doc.Table{c.table(param.Chunking.Name, nameWithDefault, "small puts, p99", large)},
+		tables:       []doc.Table{c.table(param.Chunking.Name, nameWithDefault, "small puts, "+percentile, large)},
 		advice:       c.advice(),
 		diagramLabel: func(v *answer.VariantSummary) string { return v.KeyInGroup.Flags() },
 	}
@@ -46,7 +48,7 @@ func presentMixedSizes(c comparison) finding {
 	f.advice = "If small and large puts share a slow link, " + choice
 	f.reason = "The leader then proposes a large value a few chunks at a time, so small puts can commit in between."
 	if change := c.ComparisonOf(paced[0].Variant.ID).OrBestCase(); change.Matters() && describeDecrease(change) != "" {
-		f.summary = "On a slow link, " + choice + " It lowers the p99 latency of small puts by " +
+		f.summary = "On a slow link, " + choice + " It lowers the " + percentile + " latency of small puts by " +
 			describeDecrease(change) + "."
 	}
 	return f

@@ -166,7 +166,7 @@ func storageCell(v *results.Variant) string {
 func formatMilliseconds(v *answer.VariantSummary, metric string) string {
 	e := v.Metrics[metric]
 	switch {
-	case e.Center == 0 || !v.Supports(metric, e):
+	case e.Center == 0:
 		return doc.Missing
 	case results.IsFailedLatency(metric, e.Center):
 		return "failed"

@@ -182,7 +182,7 @@ func (m measurement) spread() string {
 	return text
 }
 
-// latency lists the percentiles that have enough samples, and the maximum of all trials.
+// latency lists the percentiles that are known, and the maximum of all trials.
 func (m measurement) latency() string {
 	var parts []string
 	for _, metric := range results.Percentiles(results.AllOperations) {
@@ -195,7 +195,7 @@ func (m measurement) latency() string {
 			}
 			break
 		}
-		if e.Center > 0 && m.Supports(metric.Key, e) {
+		if e.Center > 0 {
 			parts = append(parts, metric.Name+" "+phrase.Estimate(metric, e))
 		}
 	}

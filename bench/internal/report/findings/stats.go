@@ -25,8 +25,7 @@ func MetricStat(r *report.Report, v *answer.VariantSummary, metric string) doc.S
 	m := results.MetricByKey(metric)
 	cell := tables.MetricCell(v, metric)
 	e := v.Metrics[metric]
-	isUnreliable := !v.Supports(metric, e) || results.IsFailedLatency(metric, e.Center)
-	if !v.Worked() || cell.Text == "" || isUnreliable {
+	if !v.Worked() || cell.Text == "" || results.IsFailedLatency(metric, e.Center) {
 		return doc.Stat{}
 	}
 	stat := doc.Stat{Name: phrase.Capitalize(m.Quantity), Value: cell.Text, Subject: r.TitleOf(v)}

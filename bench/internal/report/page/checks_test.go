@@ -49,9 +49,8 @@ func TestPassedChecks(t *testing.T) {
 	}
 	all.Analyze(r)
 	assert.Empty(t, page.DescribePassedChecks(r), "no key was read back, and every history timed out")
-	assert.Equal(t,
-		"events=none, repetition 1 (and 9 other trials): acknowledged keys could not be read back: no node responds",
-		r.Summary.Warnings.Strings()[0])
+	assert.Contains(t, r.Summary.Warnings.Strings(),
+		"events=none, repetition 1 (and 9 other trials): acknowledged keys could not be read back: no node responds")
 
 	last.VerifiedKeys = 1
 	last.Violations = []string{"key x was lost"}

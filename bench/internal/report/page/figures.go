@@ -16,6 +16,9 @@ func figuresDigest(r *report.Report) doc.Document {
 	reports := []*report.Report{r}
 	steps := doc.Commands{Items: slices.Concat(viewSteps(reports), profiles.Steps(reports))}
 	steps.Items = append(steps.Items, r.Findings.Commands()...)
+	if step := openLoopStep(r); step.Line != "" {
+		steps.Items = append(steps.Items, step)
+	}
 	return doc.Document{
 		Compact:  true,
 		Preface:  LoadConditions(r),

@@ -11,6 +11,7 @@ import (
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/profiles"
+	"raftlab/bench/internal/results/param"
 	"raftlab/bench/internal/results/request"
 	"raftlab/bench/internal/results/warning"
 	"raftlab/internal/printable"
@@ -57,16 +58,29 @@ func nextSteps(reports ...*report.Report) []doc.Command {
 	var steps []doc.Command
 	for i, r := range reports {
 		steps = append(steps, r.Findings.Commands()...)
-		step := rerunStep(r)
-		if len(reports) > 1 {
-			step.Purpose += fmt.Sprintf(" (experiment %d)", i+1)
-		}
-		if step.Line != "" {
-			steps = append(steps, step)
+		for _, step := range []doc.Command{rerunStep(r), openLoopStep(r)} {
+			if len(reports) > 1 {
+				step.Purpose += fmt.Sprintf(" (experiment %d)", i+1)
+			}
+			if step.Line != "" {
+				steps = append(steps, step)
+			}
 		}
 	}
 
 	return steps
+}
+
+// openLoopStep returns the command that repeats a closed loop at the rate that a warning asks for. It has no line
+// if none does.
+func openLoopStep(r *report.Report) doc.Command {
+	for _, w := range r.Summary.Warnings {
+		if w.Kind == warning.HiddenDowntime || w.Kind == warning.CoordinatedOmission {
+			open := r.Run.Request.Without(param.Clients.Name, param.ThinkTime.Name)
+			return doc.Command{Purpose: "Open loop", Line: open.WithSetting(param.Rate.Name, w.Values["rate"]).String()}
+		}
+	}
+	return doc.Command{}
 }
 
 // rerunStep returns the command that repeats a run with everything that its conclusions and warnings

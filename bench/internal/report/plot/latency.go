@@ -34,9 +34,11 @@ type latencies struct {
 // isDrawable reports whether a histogram has enough samples to show a distribution, which is up to p90.
 func isDrawable(h *results.Histogram) bool { return h != nil && answer.HasSamplesFor(0.9, h.Count()) }
 
-// hasDistribution reports whether a variant's histogram is worth drawing. That of an overloaded variant
-// is not, because it lacks the slowest requests.
-func hasDistribution(v *answer.VariantSummary) bool { return isDrawable(v.Latency) && !v.MissesRate() }
+// hasDistribution reports whether a variant's histogram is worth drawing. It is not if it lacks the slowest
+// requests, because of an overload or a downtime.
+func hasDistribution(v *answer.VariantSummary) bool {
+	return isDrawable(v.Latency) && !v.MissesRate() && !v.HidesDowntime
+}
 
 // selectLatencies returns the histograms of the operation type that was judged, or
 // else of all operations. It returns nil if no variant has a histogram that is worth drawing.

@@ -364,17 +364,6 @@ func TestPercentilesNeedSamples(t *testing.T) {
 	}
 }
 
-func TestPrimaryMetricWithFewSamplesGetsAWarning(t *testing.T) {
-	run := reporttest.RunAt(100)
-	run.Experiment.Metric = results.MetricP99
-	assert.Regexp(t, `variant p99 .* p99 was computed from \d{3} requests, but needs 1000 .* --duration [34]s`,
-		reporttest.Unwrap(reporttest.RenderText(t, reporttest.NewReport(run))))
-
-	run = reporttest.RunAt(300)
-	run.Experiment.Metric = results.MetricP99
-	assert.NotContains(t, reporttest.RenderText(t, reporttest.NewReport(run)), "rests on")
-}
-
 // During an outage, the throughput is zero and there is no latency to draw.
 func TestLatencyIsNotDrawnAcrossAnOutage(t *testing.T) {
 	r := reporttest.NewReport(reporttest.RunAt(20e3))

@@ -115,7 +115,7 @@ func canShareTable(a, b string) bool {
 		return results.IsLatency(a) == results.IsLatency(b)
 	}
 	coversAll := func(key string) bool { return results.MetricByKey(key).Operation() == results.AllOperations }
-	return coversAll(a) == coversAll(b)
+	return coversAll(a) == coversAll(b) && results.MetricByKey(a).Quantile == results.MetricByKey(b).Quantile
 }
 
 // shownColumns returns the columns for which some variant has a value. The primary metric comes first,

@@ -22,10 +22,11 @@ const (
 )
 
 // Histogram returns a variant's latency histogram for the terminal, with the share of the
-// requests in each range and the cumulative share. It has no rows if no request succeeded.
+// requests in each range and the cumulative share. It has no rows if no request succeeded, or if a
+// closed loop has omitted the slowest.
 func Histogram(v *answer.VariantSummary) doc.Table {
 	h := v.Latency
-	if h == nil || h.Count() == 0 {
+	if h == nil || h.Count() == 0 || v.HidesDowntime {
 		return doc.Table{}
 	}
 	t := doc.Table{

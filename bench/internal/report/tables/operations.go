@@ -76,15 +76,10 @@ func operationRow(r *report.Report, v *answer.VariantSummary, op string, percent
 		row = append(row, MetricCell(v, op+"-"+percentile+"-latency-ns").PlainText())
 	}
 	var delta Cell
-	if c := r.ComparisonOf(v.Variant.ID).ForOperation(op); c != nil && c.HasEvidence() && !isWithheld(r, c) {
+	if c := r.ComparisonOf(v.Variant.ID).ForOperation(op); c != nil && c.HasEvidence() {
 		delta = changeCell(c)
 	}
 	return append(row, delta.Text, delta.Range)
-}
-
-// isWithheld reports whether either side of a comparison has too few samples for the report to state its value.
-func isWithheld(r *report.Report, c *answer.Comparison) bool {
-	return MetricCell(r.Variant(c.Variant), c.Metric).Text == "" || MetricCell(r.Variant(c.Baseline), c.Metric).Text == ""
 }
 
 // operationDeltaHeading names the latency by which operation types are compared with the baseline,

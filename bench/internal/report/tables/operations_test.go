@@ -34,7 +34,6 @@ func TestReportComparesEachSizeClass(t *testing.T) {
 func TestWithheldValueHasNoChange(t *testing.T) {
 	r := &report.Report{Run: runtest.Planned(runtest.WithSizes(results.MetricP99))}
 	all.Analyze(r)
-	require.NotNil(t, r.ComparisonOf("v02").ForOperation("large"), "there is a change to withhold")
 	rows := tables.Operations(r, 2).Rows
 	assert.Regexp(t, `^large .* – 0 ns +$`, strings.Join(rows[len(rows)-1], " "), "the maximum is the last value")
 }

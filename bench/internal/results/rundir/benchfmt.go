@@ -125,6 +125,7 @@ func writeBenchfmtLine(b *strings.Builder, run *results.Run, v *results.Variant,
 		case !known:
 		case t.Censored(m.Key), results.IsFailedLatency(m.Key, value):
 			// benchstat would compare the bound as if it were exact.
+		case v.HidesDowntime(t, m.Key):
 		case !v.Reports(&m):
 			// This would only repeat another metric.
 		case m.Key == results.MetricFailedOps && t.DowntimeNs == 0:

@@ -8,6 +8,7 @@ const (
 	ControlFar          Kind = "control-far"
 	LatentStall         Kind = "latent-stall"
 	Censored            Kind = "censored"
+	HiddenDowntime      Kind = "hidden-downtime"
 	CoordinatedOmission Kind = "coordinated-omission"
 	OptimisticRate      Kind = "optimistic-rate"
 	RateInconclusive    Kind = "rate-inconclusive"
@@ -105,6 +106,11 @@ var wordings = []wording{
 	{kind: LatentStall, fact: "{{.variant}} can stall too, as soon as a follower falls behind"},
 	{kind: Censored, fact: "{{.metric}} with {{.variant}} is {{.value}}, which is only a lower bound"},
 	{
+		kind:   HiddenDowntime,
+		fact:   "the percentiles are withheld, because a closed loop stops sending during a downtime",
+		remedy: "measure latency at a fixed rate, such as --rate {{.rate}}",
+	},
+	{
 		kind:   CoordinatedOmission,
 		fact:   "{{.metric}} was measured in a closed loop, which hides stalls (coordinated omission)",
 		remedy: "measure latency at a fixed rate, such as --rate {{.rate}}",
@@ -120,7 +126,7 @@ var wordings = []wording{
 	},
 	{
 		kind:   FewSamples,
-		fact:   "{{.metric}} was computed from {{.requests}}, but needs {{.needed}} to be reliable",
+		fact:   "{{.metric}} is withheld, because it needs {{.needed}} requests and has only {{.requests}}",
 		remedy: "use a longer --duration",
 	},
 	{

@@ -78,10 +78,13 @@ func TestWording(t *testing.T) {
 		"inconclusive: a variant was not measured": pair(runtest.Quiet, nil),
 		"keep, despite a lower bound": runtest.TwoBuilds(
 			runtest.Downtime(time.Second, false), runtest.Downtime(time.Minute, true)),
-		"inconclusive: only one size class differs": runtest.EditTrials(runtest.WithSizes(results.MetricP99), "v02",
+		"inconclusive: only one size class differs": runtest.EditTrials(runtest.WithSizes(results.MetricP99), "",
 			func(t *results.Trial) {
-				t.Response["large"] = results.Latency{Count: 10, P99Ns: 2e8}
-				t.Response["small"] = results.Latency{Count: 990, P99Ns: int64(1e3 * runtest.Noisy[t.Repetition-1])}
+				t.Response["large"] = results.Latency{Count: 200, P99Ns: 1e8}
+				if t.Variant == "v02" {
+					t.Response["large"] = results.Latency{Count: 200, P99Ns: 2e8}
+					t.Response["small"] = results.Latency{Count: 990, P99Ns: int64(1e3 * runtest.Noisy[t.Repetition-1])}
+				}
 			}),
 		"no data: no values": runtest.WithMetric(results.MetricDowntime, pair(runtest.Quiet, runtest.Quiet)),
 		"no data: too many errors": runtest.EditTrials(runtest.Timeouts([]float64{0.05, 0.05, 0.05, 0.05}), "v01",

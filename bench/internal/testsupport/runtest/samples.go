@@ -157,6 +157,7 @@ func Failover() *results.Run {
 	b.AddMeasured(500, 4e5, kill, "storage=wal", "election-ticks=15")
 	for _, v := range b.Run.Variants {
 		v.Config["tick"] = "20ms"
+		v.Config["rate"] = "500"
 	}
 
 	b.AddTrials()
