@@ -19,7 +19,7 @@ func TestAdopt(t *testing.T) {
 	var processes []*cluster.Process
 	for range 2 {
 		addr := cluster.FreeAddress()
-		p, err := cluster.StartServer(t.Context(), addr, serverBin, "serve", "--id", "1", "--addr", addr)
+		p, err := cluster.StartServer(t.Context(), addr, serverBin, "serve", "--storage=memory", "--id", "1", "--addr", addr)
 		require.NoError(t, err)
 		processes = append(processes, p)
 	}
@@ -51,7 +51,7 @@ func TestAddressInUseIsRejected(t *testing.T) {
 	other := httptest.NewServer(nil)
 	defer other.Close()
 	addr := other.Listener.Addr().String()
-	_, err := cluster.StartServer(t.Context(), addr, serverBin, "serve", "--id", "1", "--addr", addr)
+	_, err := cluster.StartServer(t.Context(), addr, serverBin, "serve", "--storage=memory", "--id", "1", "--addr", addr)
 	assert.ErrorContains(t, err, "address "+addr+" is in use by another program")
 }
 

@@ -53,7 +53,7 @@ type Config struct {
 	// ClientDelay is the emulated one-way latency between a [Cluster.Client] and each node. It can also be
 	// a key of PerNode.
 	ClientDelay time.Duration `setting:"client-delay" role:"hardware" scope:"host" max:"250ms" evidence:"always" usage:"emulated one-way network latency between the clients and each node, which is half the round-trip time. If it differs between nodes, as with client-delay@3=40ms, follower and stale reads go to the nearest ones"`
-	// Node has the settings that all nodes share. Unset fields take the defaults of raftkv serve.
+	// Node has the settings that all nodes share. Unset fields take the values of [node.DefaultConfig].
 	// [Start] assigns the IDs, addresses, data directories and certificates.
 	Node node.Config
 	// PerNode replaces settings of Node on some of the initial nodes. Each key is the name of a setting

@@ -50,7 +50,8 @@ func TestServersGetAMinimalEnvironment(t *testing.T) {
 	t.Run("another store", func(t *testing.T) {
 		addr := cluster.FreeAddress()
 		extraEnv := []string{"GOGC=400"}
-		p, err := cluster.StartServerWithEnv(t.Context(), addr, extraEnv, serverBin, "serve", "--id", "1", "--addr", addr)
+		p, err := cluster.StartServerWithEnv(t.Context(), addr, extraEnv, serverBin,
+			"serve", "--storage=memory", "--id", "1", "--addr", addr)
 		require.NoError(t, err)
 		c := cluster.Adopt([]string{addr}, []*cluster.Process{p}, nil)
 		t.Cleanup(func() { assert.NoError(t, c.Close()) })

@@ -169,14 +169,15 @@ func (c *Cluster) startChildNode(ctx context.Context, cfg node.Config) (*Node, e
 	}, nil
 }
 
-// ServerFlags returns the flags of raftkv serve for all settings in cfg that differ from the
-// defaults. It omits the settings that identify a node, such as its ID and addresses.
+// ServerFlags returns the flags of raftkv serve for the storage, and for all other settings in cfg that
+// differ from the defaults. It omits the settings that identify a node, such as its ID and addresses.
 func ServerFlags(cfg node.Config) []string { return serveFlags(cfg, false, nil) }
 
 // serveFlags also passes the explicit settings that have their default value, unless the node would
 // reject them because they have no effect.
 func serveFlags(cfg node.Config, includeIdentity bool, explicit []string) []string {
 	defaults := node.DefaultConfig().Values()
+	delete(defaults, "storage") // raftkv serve has another default
 	lookup := func(name string) (setting.Setting, bool) { return setting.Lookup(&cfg, name) }
 	var flags []string
 	for _, s := range setting.List(&cfg) {

@@ -63,7 +63,7 @@ func TestComparedBuildsGetOnlyTheSettingsThatAreSet(t *testing.T) {
 		{name: "quick", flags: "--server-bin old,new --codec proto", want: []string{"--codec=proto"}},
 	} {
 		v := firstVariant(t, tt.name, tt.flags)
-		assert.Equal(t, tt.want, cluster.ServerFlags(v.Spec().Cluster.Node), "%+v", tt)
+		assert.Equal(t, append(tt.want, "--storage=memory"), cluster.ServerFlags(v.Spec().Cluster.Node), "%+v", tt)
 	}
 }
 

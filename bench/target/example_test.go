@@ -36,7 +36,7 @@ func start(ctx context.Context, c target.Cluster) (*target.Servers, error) {
 		return nil, target.Permanent(errors.New("mystore requires nodes=1 and storage=memory"))
 	}
 	addr := cluster.FreeAddress()
-	p, err := cluster.StartServer(ctx, addr, "raftkv", "serve", "--addr", addr,
+	p, err := cluster.StartServer(ctx, addr, "raftkv", "serve", "--storage", "memory", "--addr", addr,
 		"--join", addr, "--peer-addr", cluster.FreeAddress(), "--batch-count", fmt.Sprint(c.Settings.(*settings).Batch))
 	if err != nil {
 		return nil, err

@@ -37,7 +37,7 @@ func TestServeWritesProfile(t *testing.T) {
 		t.Cleanup(cancel) // kills the process
 		dir := t.TempDir()
 		cmd := exec.CommandContext(ctx, os.Args[0],
-			"serve", "--id", "1", "--addr", test.addr, "--profile", "cpu", "--profile-dir", dir)
+			"serve", "--id", "1", "--addr", test.addr, "--storage", "memory", "--profile", "cpu", "--profile-dir", dir)
 		cmd.Env = append(os.Environ(), asProgram+"=1")
 		stdout, err := cmd.StdoutPipe()
 		require.NoError(t, err)

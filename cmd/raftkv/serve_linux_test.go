@@ -13,7 +13,7 @@ import (
 // A node's counters would look the same with node.Options.UnsafeNoFsync, so this test asks the kernel.
 func TestServeAcknowledgesOnlyAfterARealFsync(t *testing.T) {
 	dir := t.TempDir()
-	s := startServe(t, "--storage", "wal", "--data-dir", dir)
+	s := startServe(t, "--data-dir", dir)
 	exitCode := func(args ...string) int {
 		return raftkv(testutil.Context(t), "", append(args, "--endpoints", s.ready.Addr)...).code
 	}

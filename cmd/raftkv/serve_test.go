@@ -32,8 +32,14 @@ type serving struct {
 	stop   context.CancelFunc
 }
 
-// startServe runs serve until the test ends and waits for its ready line.
+// startServe runs node 1 on a free port with a new data directory, unless args say otherwise.
 func startServe(t *testing.T, args ...string) *serving {
+	t.Helper()
+	return runServe(t, append([]string{"--id", "1", "--addr", "127.0.0.1:0", "--data-dir", t.TempDir()}, args...)...)
+}
+
+// runServe runs serve until the test ends and waits for its ready line.
+func runServe(t *testing.T, args ...string) *serving {
 	t.Helper()
 	ctx, stop := context.WithCancel(t.Context())
 	s := &serving{code: make(chan int, 1), stop: stop}
@@ -41,8 +47,7 @@ func startServe(t *testing.T, args ...string) *serving {
 	stdout, stdoutEnd := io.Pipe()
 	s.stdin = stdinEnd
 	go func() {
-		code := run(ctx, append([]string{"serve", "--id", "1", "--addr", "127.0.0.1:0"}, args...), stdin, stdoutEnd,
-			&s.stderr)
+		code := run(ctx, append([]string{"serve"}, args...), stdin, stdoutEnd, &s.stderr)
 		_ = stdoutEnd.Close()
 		s.code <- code
 	}()
@@ -129,6 +134,7 @@ func TestServeWithUnreadLog(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel() // kills the process
 			cmd := exec.CommandContext(ctx, os.Args[0], "serve", "--id", "1", "--addr", "127.0.0.1:0")
+			cmd.Dir = t.TempDir()
 			cmd.Env = append(os.Environ(), asProgram+"=1")
 			cmd.Stdout = writer
 			cmd.Stderr = writer
@@ -208,7 +214,8 @@ func TestServeWithClosedStdout(t *testing.T) {
 	_ = reader.Close() // never fails
 	ctx, stop := context.WithCancel(t.Context())
 	stop()
-	code := run(ctx, []string{"serve", "--id", "1", "--addr", "127.0.0.1:0"}, os.Stdin, stdout, io.Discard)
+	args := []string{"serve", "--id", "1", "--addr", "127.0.0.1:0", "--storage", "memory"}
+	code := run(ctx, args, os.Stdin, stdout, io.Discard)
 	assert.EqualValues(t, exitOK, code)
 }
 
@@ -216,6 +223,7 @@ func TestServeWithClosedStdout(t *testing.T) {
 // the validation of each setting.
 func TestServeRejectsInvalidFlags(t *testing.T) {
 	taken := testutil.Listen(t)
+	t.Chdir(t.TempDir())
 	for _, test := range []struct {
 		args string
 		code int
@@ -228,7 +236,12 @@ func TestServeRejectsInvalidFlags(t *testing.T) {
 			`peer-addr="127.0.0.1:66000" has a port outside 0 to 65535 (it defaults to the client port + 1000)`,
 		},
 		{"serve --id 1 --timeout 5", 2, `timeout="5" is not a duration such as 500ms or 2s`},
-		{"serve --id 1 --sync never", 2, "sync=never has no effect without storage=wal"},
+		{"serve --id 1 --storage memory --sync never", 2, "sync=never has no effect without storage=wal"},
+		{
+			"serve --id 1 --storage memory --data-dir d", 2,
+			`data-dir="d" requires storage=wal: storage=memory writes nothing to disk`,
+		},
+		{"serve --id 1 --data-dir=", 2, "data-dir must be set with storage=wal"}, // as with an unset variable
 		{
 			"serve --id 1 --endpoints a:1,b:1", 2,
 			"endpoints=a:1,b:1 has no effect on serve: use --join to name the nodes of a cluster",
@@ -257,6 +270,7 @@ func TestServeRejectsInvalidFlags(t *testing.T) {
 		t.Run(test.args, func(t *testing.T) {
 			got := raftkv(t.Context(), "", strings.Fields(test.args)...)
 			assert.Equal(t, outcome{test.code, "", "raftkv: " + test.want + "\n"}, got)
+			assert.Empty(t, listCurrentDir(t))
 		})
 	}
 }

@@ -46,6 +46,7 @@ func formatReference(t *testing.T) string {
 	defaults := DefaultSettings(targets)
 	server := defaults
 	server.Node = node.DefaultConfig()
+	server.Node.Storage = node.StorageWAL
 	empty, err := parseBuiltIn([]byte("name: empty"), "empty.yaml", targets)
 	require.NoError(t, err)
 	sections := []referenceSection{
@@ -68,7 +69,8 @@ func formatReference(t *testing.T) string {
 			title: "Nodes",
 			intro: "These settings configure each node. Every one of them is both a flag of `raftkv serve` and a\n" +
 				"setting of experiments. The defaults are those of `raftkv serve`, from which\n" +
-				"[`raftbench` differs in `codec`, and in `disk-delay` in a simulation](benchmarks.md#the-defaults).",
+				"[`raftbench` differs in `storage` and `codec`, and in `disk-delay` in a simulation]" +
+				"(benchmarks.md#the-defaults).",
 			configs: []any{&server.Node},
 		},
 		{

@@ -80,3 +80,11 @@ func TestLaunchCleansUpAfterFailure(t *testing.T) {
 	require.ErrorContains(t, err, "access denied")
 	assert.Contains(t, deleted(), "delete statefulset raftbench-1a-2")
 }
+
+// Without the flag, raftkv would write a WAL, for which such a pod has no volume.
+func TestPodsAreToldToKeepTheLogInMemory(t *testing.T) {
+	spec, err := nodeSpec(3, node.DefaultConfig(), nil)
+	require.NoError(t, err)
+	assert.Contains(t, spec.Command, "--storage=memory")
+	assert.Empty(t, spec.Volume)
+}

@@ -1,0 +1,88 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/kv/node"
+)
+
+func listCurrentDir(t *testing.T) []string {
+	t.Helper()
+	names, err := filepath.Glob("*")
+	require.NoError(t, err)
+	return names
+}
+
+// do runs a client command that must succeed, and returns its output.
+func (s *serving) do(t *testing.T, args ...string) string {
+	t.Helper()
+	got := raftkv(t.Context(), "", append(args, "--endpoints", s.ready.Addr, "--timeout", "1m")...)
+	require.Equal(t, exitOK, got.code, "%q: %+v", args, got)
+	return got.stdout
+}
+
+func TestServeKeepsItsDataByDefault(t *testing.T) {
+	for _, test := range []struct{ name, flags, dir string }{
+		{name: "ID", flags: "--id 7 --addr 127.0.0.1:0", dir: "node-7.raftkv"},
+		{name: "only a directory", flags: "--id 7 --addr 127.0.0.1:0 --data-dir chosen", dir: "chosen"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			t.Chdir(t.TempDir())
+			flags := strings.Fields(test.flags + " --tick 10ms")
+			first := runServe(t, flags...)
+			first.do(t, "cluster", "init")
+			first.do(t, "put", "greeting", "hello")
+			first.stop()
+			require.Equal(t, exitOK, first.wait(t))
+			assert.Regexp(t, `data_dir=\S*`+test.dir, first.stderr.String())
+
+			second := runServe(t, flags...)
+			assert.Equal(t, "hello", second.do(t, "get", "greeting"))
+			assert.Equal(t, []string{test.dir}, listCurrentDir(t))
+			info, err := os.Stat(test.dir)
+			require.NoError(t, err)
+			assert.Equal(t, os.FileMode(0o700), info.Mode().Perm())
+		})
+	}
+}
+
+func TestNodeWithoutAnIDFindsItAgain(t *testing.T) {
+	t.Chdir(t.TempDir())
+	flags := []string{"--addr", "127.0.0.1:0", "--join", startServe(t).ready.Addr}
+	first := runServe(t, flags...)
+	first.stop()
+	require.Equal(t, exitOK, first.wait(t))
+	assert.Equal(t, first.ready.ID, runServe(t, flags...).ready.ID)
+	assert.Equal(t, []string{"node-127.0.0.1-0.raftkv"}, listCurrentDir(t))
+}
+
+func TestNodesShareTheCurrentDirectory(t *testing.T) {
+	t.Chdir(t.TempDir())
+	runServe(t, "--id", "1", "--addr", "127.0.0.1:0")
+	runServe(t, "--id", "2", "--addr", "127.0.0.1:0")
+	runServe(t, "--id", "3", "--addr", "127.0.0.1:0", "--storage", "memory")
+	assert.Equal(t, []string{"node-1.raftkv", "node-2.raftkv"}, listCurrentDir(t))
+
+	twin := raftkv(t.Context(), "", "serve", "--id", "1", "--addr", "127.0.0.1:0")
+	assert.Equal(t, exitFailure, twin.code)
+	assert.Contains(t, twin.stderr, "node-1.raftkv is locked by another process")
+}
+
+// A node never falls back to memory. Permissions would not stop root, so a file is in the way.
+func TestServeFailsWithoutItsDefaultDirectory(t *testing.T) {
+	t.Chdir(t.TempDir())
+	require.NoError(t, os.WriteFile("node-1.raftkv", nil, 0o600))
+	got := raftkv(t.Context(), "", "serve", "--id", "1", "--addr", "127.0.0.1:0")
+	assert.Equal(t, exitFailure, got.code)
+	assert.Regexp(t, `data-dir: .*node-1.raftkv.*choose another directory`, got.stderr)
+}
+
+func TestDefaultDataDirOfAnIPv6Address(t *testing.T) {
+	assert.Equal(t, "node-fd00--1-21001.raftkv", defaultDataDir(node.Config{Addr: "[fd00::1]:21001"}))
+}
