@@ -49,7 +49,7 @@ func (osFS) Free(dir string) (int64, error) {
 	if err := unix.Statfs(dir, &stat); err != nil {
 		return 0, fmt.Errorf("statfs %s: %w", dir, err)
 	}
-	return int64(min(stat.Bavail*uint64(stat.Bsize), math.MaxInt64)), nil
+	return int64(min(stat.Bavail*blockSize(&stat), math.MaxInt64)), nil
 }
 
 // Lock uses flock, which unlike fcntl locks also excludes other holders in the same process.
