@@ -278,10 +278,16 @@ func TestHTTP(t *testing.T) {
 			assert.Contains(t, response, part, "%v %v %v", test.method, test.path, test.body)
 		}
 	}
-	for _, header := range []string{"Content-Range", "If-Match", "If-None-Match", "If-Unmodified-Since"} {
+	for _, header := range []string{
+		"Content-Encoding", "Content-Range", "If-Match", "If-None-Match", "If-Unmodified-Since",
+	} {
 		status, response := curl(ctx, t, leader, "PUT", "/v1/keys/k", "part", header, "*")
 		require.EqualValues(t, http.StatusBadRequest, status, "a put with %s: status %d", header, status)
 		require.Contains(t, response, header, "a put with %s: status %d", header, status)
+	}
+	for method, encoding := range map[string]string{"PUT": "identity", "DELETE": "gzip"} {
+		status, _ := curl(ctx, t, leader, method, "/v1/keys/k", "", "Content-Encoding", encoding)
+		assert.Equal(t, http.StatusOK, status, "%s with the encoding %s", method, encoding)
 	}
 	// All unary methods of the client port are available.
 	for _, service := range []grpc.ServiceDesc{kvv1.KV_ServiceDesc, clusterv1.Cluster_ServiceDesc} {

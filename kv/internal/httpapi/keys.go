@@ -71,6 +71,10 @@ func validateKeyRequest(r *http.Request) error {
 	if r.Method == http.MethodGet || r.Method == http.MethodHead {
 		return nil
 	}
+	encoding := strings.Join(r.Header.Values("Content-Encoding"), ", ")
+	if r.Method == http.MethodPut && encoding != "" && !strings.EqualFold(encoding, "identity") {
+		return invalidf("header Content-Encoding=%q is not supported: send the value itself as the body", encoding)
+	}
 	for _, header := range unsupportedWriteHeaders {
 		if r.Header.Get(header) != "" {
 			return invalidf("header %s is not supported: use %s for a conditional write",
