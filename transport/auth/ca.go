@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"cmp"
 	"crypto"
 	"crypto/ecdsa"
 	"crypto/elliptic"
@@ -18,6 +19,8 @@ import (
 	"path/filepath"
 	"slices"
 	"time"
+
+	"raftlab/internal/textfile"
 )
 
 const (
@@ -43,13 +46,16 @@ type CA struct {
 func OpenCA(dir string) (*CA, error) {
 	ca := &CA{CertFile: filepath.Join(dir, "ca.crt"), dir: dir}
 	keyFile := filepath.Join(dir, "ca.key")
-	_, certErr := os.Stat(ca.CertFile)
-	_, keyErr := os.Stat(keyFile)
+	certPEM, certErr := textfile.ReadFile(ca.CertFile)
+	keyPEM, keyErr := textfile.ReadFile(keyFile)
 	if errors.Is(certErr, os.ErrNotExist) && errors.Is(keyErr, os.ErrNotExist) {
 		return ca, ca.create(keyFile)
 	}
+	if err := cmp.Or(certErr, keyErr); err != nil {
+		return nil, err
+	}
 
-	pair, err := tls.LoadX509KeyPair(ca.CertFile, keyFile)
+	pair, err := tls.X509KeyPair(certPEM, keyPEM)
 	if err != nil {
 		return nil, err
 	}

@@ -8,10 +8,13 @@ import (
 	"fmt"
 	"os"
 	"time"
+
+	"raftlab/internal/textfile"
 )
 
 // Files holds the paths of the PEM files that make up a [Certificate]. Errors refer to them by the
-// names of the corresponding flags: tls-cert, tls-key and tls-ca.
+// names of the corresponding flags: tls-cert, tls-key and tls-ca. A file may begin with the byte order
+// mark of UTF-8 or UTF-16.
 type Files struct {
 	// Cert holds the certificate, optionally followed by intermediate certificates.
 	Cert string
@@ -63,7 +66,7 @@ func (f Files) read() (PEM, error) {
 		if file.path == "" {
 			continue
 		}
-		data, err := os.ReadFile(file.path)
+		data, err := textfile.ReadFile(file.path)
 		if err != nil {
 			// The error omits the value, which may be a key instead of its path.
 			return PEM{}, fmt.Errorf("%s must be the path of a readable file: %w", file.flag, errors.Unwrap(err))
