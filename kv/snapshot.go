@@ -18,6 +18,9 @@ import (
 // [WriteSnapshot] fails for a store that contains such an item.
 const MaxItemSize = 64 << 20
 
+// MaxKeySize is the maximum size of a key that a node accepts from its clients, in bytes.
+const MaxKeySize = 64 << 10
+
 const (
 	// snapshotFormat is the value of SnapshotHeader.format in proto/raftlab/kv/v1/command.proto.
 	snapshotFormat = 1

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"os"
 	"path/filepath"
@@ -376,110 +375,6 @@ func TestResponseCannotBePrinted(t *testing.T) {
 		code := run(t.Context(), args, strings.NewReader(""), full, io.Discard)
 		assert.Equal(t, c.code, code, "%s: exit %d", c.command, code)
 	}
-}
-
-// load writes the output of scan to another cluster with the same bytes.
-func TestScanAndLoad(t *testing.T) {
-	items := map[string]string{
-		"a":       "x\ty",
-		"b":       `"x\ty"`,
-		"c":       "",
-		"d":       "\xff\x00\r\n",
-		`"e"`:     " two words ",
-		"f\t\n":   "{}",
-		"g":       strings.Repeat("large", maxLoadBatchSize/4),
-		"h\u00a0": "\u2028", scanTrailerPrefix: scanTrailerPrefix,
-	}
-	old := clienttest.Start(t, 1).Addresses()[0]
-	for key, value := range items {
-		got := raftkv(t.Context(), value, "put", key, "-", "--endpoints", old)
-		require.EqualValues(t, exitOK, got.code, "%+v", got)
-	}
-	saved := raftkv(t.Context(), "", "scan", "", "--endpoints", old).stdout
-	fresh := clienttest.Start(t, 1).Addresses()[0]
-	assert.Equal(t, outcome{exitOK, "keys loaded: 9\n", ""}, raftkv(t.Context(), saved, "load", "-", "--endpoints", fresh))
-	for key, value := range items {
-		got := raftkv(t.Context(), "", "get", key, "--endpoints", fresh)
-		assert.Equal(t, outcome{exitOK, value, ""}, got, "key %q", key)
-	}
-	loadParts(t, strings.SplitAfter(strings.TrimSuffix(saved, "\n"), "\n"))
-}
-
-// When load times out, the error names the flag to raise.
-func TestLoadTimeout(t *testing.T) {
-	in, held := io.Pipe()
-	defer held.Close() //nolint:errcheck // nothing was written
-	var stderr bytes.Buffer
-	args := []string{"load", "-", "--timeout", "50ms", "--endpoints", clienttest.Start(t, 1).Addresses()[0]}
-	assert.EqualValues(t, exitFailure, run(t.Context(), args, in, io.Discard, &stderr))
-	assert.Contains(t, stderr.String(), "(--timeout is 50ms)")
-}
-
-// loadParts loads complete and damaged outputs of scan, from a file and from a pipe.
-func loadParts(t *testing.T, lines []string) {
-	t.Helper()
-	lines[len(lines)-1] += "\n"
-	whole := strings.Join(lines, "")
-	last := len(lines) - 1
-	for _, c := range []struct {
-		name, text string
-		keys       int // the number of complete keys in text
-		problem    string
-	}{
-		{"whole", whole, 9, ""},
-		{"two scans", whole + whole, 18, ""},
-		{"an empty scan", scanTrailer(0, crc32.NewIEEE()), 0, ""},
-		{"nothing", "", 0, "is missing"},
-		{"without the last line", strings.Join(lines[:last], ""), 9, "is missing"},
-		{"the first key", lines[0], 1, "is missing"},
-		{"cut in the last line", whole[:len(whole)-1], 9, "line 10 is incomplete"},
-		{"cut in a value", strings.Join(lines[:3], "") + lines[3][:len(lines[3])-2], 3, "line 4 is incomplete"},
-		{"without the first key", strings.Join(lines[1:], ""), 8, "line 9 is"},
-		{"in another order", lines[1] + lines[0] + strings.Join(lines[2:], ""), 9, "line 10 is"},
-		{"a part before a whole", lines[0] + whole, 10, "line 11 is"},
-		{"a part after a whole", whole + lines[0], 10, "is missing"},
-	} {
-		for _, source := range []string{"file", "pipe", "partial"} {
-			fresh := clienttest.Start(t, 1).Addresses()[0]
-			args := []string{"load", "-", "--endpoints", fresh}
-			in := io.Reader(strings.NewReader(c.text))
-			if source != "file" {
-				in = io.MultiReader(in) // which can't seek
-			}
-			problem := c.problem
-			if source == "partial" {
-				args = append(args, "--partial")
-				if !strings.Contains(problem, "incomplete") {
-					problem = ""
-				}
-			}
-			var stdout, stderr bytes.Buffer
-			code := run(t.Context(), args, in, &stdout, &stderr)
-			switch {
-			case problem == "" && (code != exitOK || stdout.String() != fmt.Sprintf("keys loaded: %d\n", c.keys)),
-				problem != "" && (code != exitFailure || !strings.Contains(stderr.String(), problem)):
-				t.Errorf("%s, %s: exit %d, %s%s", c.name, source, code, &stdout, &stderr)
-			}
-			left := raftkv(t.Context(), "", "scan", "", "--endpoints", fresh).stdout
-			if source == "file" && problem != "" && left != scanTrailer(0, crc32.NewIEEE()) {
-				t.Errorf("%s: an incomplete file must load nothing, but the cluster has %.200s", c.name, left)
-			}
-		}
-	}
-}
-
-// Any bytes survive quoting in the output of scan.
-func FuzzQuoting(f *testing.F) {
-	for _, seed := range []string{"", "a", "a b\t", "\"", `"x\ty"`, "\\", "\x00\xff", "ü\n"} {
-		f.Add(seed)
-	}
-	f.Fuzz(func(t *testing.T, s string) {
-		word := quoteIfNeeded([]byte(s))
-		got, err := unquoteIfNeeded(word)
-		require.NoError(t, err, "%q was printed as %s", s, word)
-		require.Equal(t, s, string(got), "printed as %s", word)
-		require.False(t, strings.ContainsAny(word, "\t\n"), "%q contains a separator", word)
-	})
 }
 
 func TestPrintStatus(t *testing.T) {

@@ -5,9 +5,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
-	"strconv"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
@@ -181,36 +179,10 @@ func scanCommand(opts *globalOptions) *cobra.Command {
 			if opts.json() {
 				return nil
 			}
-			_, err := io.WriteString(out, scanTrailer(keys, sum))
+			_, err := fmt.Fprintln(out, scanTrailer(keys, sum))
 			return err
 		}),
 	}
 	cmd.Flags().Uint32Var(&limit, "limit", 0, "print at most `N` keys (0: all)")
 	return addReadFlag(cmd, &mode)
-}
-
-// quoteIfNeeded formats a key or value for a line of text, in a way that unquoteIfNeeded reverses.
-// Printable UTF-8 is left as it is, unless it starts with a quote.
-func quoteIfNeeded(b []byte) string {
-	s := string(b)
-	if !utf8.ValidString(s) || strings.HasPrefix(s, `"`) {
-		return strconv.Quote(s)
-	}
-	for _, r := range s {
-		if !strconv.IsPrint(r) {
-			return strconv.Quote(s)
-		}
-	}
-	return s
-}
-
-func unquoteIfNeeded(s string) ([]byte, error) {
-	if !strings.HasPrefix(s, `"`) {
-		return []byte(s), nil
-	}
-	text, err := strconv.Unquote(s)
-	if err != nil {
-		return nil, fmt.Errorf("%s is not a valid quoted Go string", s)
-	}
-	return []byte(text), nil
 }

@@ -73,8 +73,10 @@ spec:
           resources: {requests: {cpu: 500m, memory: 1Gi}, limits: {memory: 1Gi}}
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           terminationMessagePolicy: FallbackToLogsOnError
-          volumeMounts: [{name: data, mountPath: /data}, {name: certs, mountPath: /certs, readOnly: true}]
-      volumes: [{name: certs, secret: {secretName: raftkv-certs, defaultMode: 0440}}]
+          volumeMounts: [{name: data, mountPath: /data}, {name: certs, mountPath: /certs, readOnly: true}, {name: tmp, mountPath: /tmp}]
+      volumes:
+        - {name: certs, secret: {secretName: raftkv-certs, defaultMode: 0440}}
+        - {name: tmp, emptyDir: {}} # raftkv load keeps a copy of its input here.
   volumeClaimTemplates:
     - metadata: {name: data, labels: {app.kubernetes.io/name: raftlab, app.kubernetes.io/instance: raftkv, app.kubernetes.io/component: server}}
       # This is enough for 2 GiB of data. See "Disk and memory" in docs/operating.md if you raise the memory limit.

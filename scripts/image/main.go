@@ -47,6 +47,10 @@ func main() {
 func build(arch string, programs []string) (v1.Image, error) {
 	var files bytes.Buffer
 	w := tar.NewWriter(&files)
+	// raftkv load keeps a copy of its input there.
+	if err := w.WriteHeader(&tar.Header{Name: "tmp/", Typeflag: tar.TypeDir, Mode: 0o1777}); err != nil {
+		return nil, err
+	}
 	for _, program := range programs {
 		data, err := os.ReadFile(program)
 		if err != nil {

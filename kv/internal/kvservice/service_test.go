@@ -160,7 +160,7 @@ func (s *Service) call(ctx context.Context, req proto.Message) (err error) {
 func TestBadRequests(t *testing.T) {
 	s, f := newTestService(t)
 	key := []byte("a")
-	long := make([]byte, maxKeyBytes+1)
+	long := make([]byte, kv.MaxKeySize+1)
 	const (
 		emptyKey    = "key is empty; it must have at least 1 byte"
 		longKey     = "key of 65537 bytes exceeds the limit of 65536 bytes"
@@ -271,7 +271,7 @@ func TestCanceledGetReleasesItsKey(t *testing.T) {
 		cancel()
 		return nil
 	}
-	req := &kvv1.GetRequest{Key: make([]byte, maxKeyBytes)}
+	req := &kvv1.GetRequest{Key: make([]byte, kv.MaxKeySize)}
 	key := weak.Make(&req.Key[0])
 	kvtest.RequireStatus(t, s.call(ctx, req), codes.Canceled, notApplied, "")
 

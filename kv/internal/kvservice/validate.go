@@ -6,12 +6,9 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-const (
-	maxKeyBytes = 64 << 10
-	// maxOperations limits the operations in a batch or stream message. A limit on bytes isn't enough,
-	// because a decoded operation takes many times its encoded size.
-	maxOperations = 1 << 16
-)
+// maxOperations limits the operations in a batch or stream message. A limit on bytes isn't enough,
+// because a decoded operation takes many times its encoded size.
+const maxOperations = 1 << 16
 
 // validateItem rejects a key and value that are too large for the store or a snapshot.
 func validateItem(key, value []byte) error {
@@ -28,8 +25,8 @@ func validateKey(key []byte) error {
 	switch {
 	case len(key) == 0:
 		return rpcerror.Invalidf("key is empty; it must have at least 1 byte")
-	case len(key) > maxKeyBytes:
-		return rpcerror.Invalidf("key of %d bytes exceeds the limit of %d bytes", len(key), maxKeyBytes)
+	case len(key) > kv.MaxKeySize:
+		return rpcerror.Invalidf("key of %d bytes exceeds the limit of %d bytes", len(key), kv.MaxKeySize)
 	}
 	return nil
 }
@@ -62,8 +59,8 @@ func validateScan(req *kvv1.ScanRequest) error {
 		{name: "end", key: req.GetEnd()},
 	}
 	for _, bound := range bounds {
-		if len(bound.key) > maxKeyBytes {
-			return rpcerror.Invalidf("%s of %d bytes exceeds the limit of %d bytes", bound.name, len(bound.key), maxKeyBytes)
+		if len(bound.key) > kv.MaxKeySize {
+			return rpcerror.Invalidf("%s of %d bytes exceeds the limit of %d bytes", bound.name, len(bound.key), kv.MaxKeySize)
 		}
 	}
 	if req.GetStopAtLimit() && req.GetLimit() == 0 {
