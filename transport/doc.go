@@ -78,7 +78,7 @@
 // streams it in checksummed chunks to the peer's [Handler.AcceptSnapshot]. An interrupted transfer
 // resumes where it stopped, even from another sender. Every transfer ends with a call to
 // [Handler.ReportSnapshot]. With [PeerTransportUnary], the sender waits for an acknowledgment of each
-// chunk, whatever the peer's own setting is, unless the peer runs release 0.4.0, which sends none.
+// chunk, whatever the peer's own setting is.
 //
 // # Connections
 //

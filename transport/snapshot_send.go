@@ -245,6 +245,7 @@ func (s *snapshotSender) send(ctx context.Context, m *pb.Message) (int64, error)
 		onProgress: func() { watchdog.Reset(timeout) },
 		chunkSize:  min(maxSnapshotChunk(limit), s.maxChunk),
 		peerLimit:  limit,
+		awaitsAcks: offer.GetOffer().GetWantsChunkAcks(),
 	}
 	err = transfer.run(offer, m)
 	transfer.endChunkRPC(err)
@@ -284,10 +285,10 @@ type snapshotTransfer struct {
 	record     snapshotRecorder
 	onProgress func() // resets the watchdog
 	chunkSize  int
-	peerLimit  int // the peer's usable size
+	peerLimit  int  // the peer's usable size
+	awaitsAcks bool // whether the peer acknowledges each chunk
 	bytesSent  int64
 
-	awaitsAcks   bool    // whether the peer acknowledges each chunk
 	resumeOffset uint64  // the number of bytes that the peer already has
 	offset       uint64  // the number of bytes that have been skipped or sent
 	chunk        *[]byte // the bytes that follow offset, in a buffer from bufferPool; nil if there are none
@@ -309,7 +310,6 @@ func (t *snapshotTransfer) run(offer *transportv1.SnapshotFrame, m *pb.Message) 
 	}
 
 	t.resumeOffset = ack.GetOffset()
-	t.awaitsAcks = ack.GetAcksChunks()
 	data, err := t.handler.OpenSnapshot(m, t.resumeOffset > 0)
 	if err != nil {
 		return fmt.Errorf("open: %w", err)

@@ -98,7 +98,7 @@ func brokenLinks(voters []uint64, running statuses) []problem {
 	for _, from := range voters {
 		for _, peer := range running[from].GetTransport() {
 			to := peer.GetId()
-			// Releases up to 0.6.0 don't report link_broken.
+			// A link that is still being dialed has not failed yet, but can't carry an election either.
 			isBroken := peer.GetCounters()["link_broken"] != 0 || peer.GetCounters()["connected"] == 0
 			isRunningVoter := running[to] != nil && slices.Contains(voters, to)
 			if isBroken && isRunningVoter {

@@ -18,7 +18,7 @@ func TestStatusNamesBrokenLinks(t *testing.T) {
 		counters map[string]uint64
 		isNamed  bool
 	}{
-		"disconnected, as 0.6.0 reports it": {counters: map[string]uint64{"connected": 0}, isNamed: true},
+		"is still being dialed":             {counters: map[string]uint64{"connected": 0}, isNamed: true},
 		"drops large packets":               {counters: map[string]uint64{"connected": 1, "link_broken": 1}, isNamed: true},
 		"a former leader's failed snapshot": {counters: map[string]uint64{"connected": 1}},
 	} {

@@ -82,8 +82,7 @@ func (c *Client) Status(ctx context.Context, address string, withHash bool) (*cl
 }
 
 // StatusWithActivity is like [Client.Status], but includes the node's fsyncs, garbage collections and
-// snapshots since a time on the node's clock, which must be after the Unix epoch. A node of release
-// 0.3.0 leaves them out.
+// snapshots since a time on the node's clock, which must be after the Unix epoch.
 func (c *Client) StatusWithActivity(
 	ctx context.Context, address string, since time.Time,
 ) (*clusterv1.StatusResponse, error) {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math"
 	"sync/atomic"
 	"time"
 
@@ -146,10 +145,7 @@ func (c *capacityMonitor) admitSnapshot(m *raftpb.Message) error {
 	if c.disk == nil {
 		return nil
 	}
-	size, isKnown := replica.AnnouncedSize(m)
-	if !isKnown {
-		size = math.MaxInt64 // make as much room as possible, and then try
-	}
+	size := replica.AnnouncedSize(m)
 	hasUnsaved := c.replica.HasUnsavedEntries() // first, so that MakeRoom sees a snapshot that was just saved
 	missing := c.disk.MakeRoom(size)
 	switch {
@@ -158,8 +154,6 @@ func (c *capacityMonitor) admitSnapshot(m *raftpb.Message) error {
 	case hasUnsaved && c.disk.MakeRoom(c.store.Size()) == 0:
 		c.replica.SaveSnapshot()
 		return errMakingRoom
-	case !isKnown:
-		return nil
 	}
 	return fmt.Errorf("the disk is %w: %s needs another %d MiB for the leader's snapshot of %d MiB: "+
 		"add disk space or delete keys", replica.ErrFull, c.dataDir, toMiB(missing), toMiB(size))

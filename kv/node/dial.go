@@ -40,8 +40,7 @@ func (d *nodeDialer) status(ctx context.Context, id uint64, address string) (*cl
 	return d.callStatus(ctx, id, address, &clusterv1.StatusRequest{})
 }
 
-// statusWithRoom is like status, but waits while that node is full. A node of an older release doesn't
-// wait.
+// statusWithRoom is like status, but waits while that node is full.
 func (d *nodeDialer) statusWithRoom(ctx context.Context, id uint64, address string) (*clusterv1.StatusResponse, error) {
 	return d.callStatus(ctx, id, address, &clusterv1.StatusRequest{WaitForRoom: true})
 }

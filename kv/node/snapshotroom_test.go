@@ -8,7 +8,6 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	"go.etcd.io/raft/v3/raftpb"
 
 	"raftlab/internal/simnet"
 	"raftlab/internal/testutil"
@@ -157,18 +156,4 @@ func TestSnapshotDoesNotFit(t *testing.T) {
 			})
 		})
 	}
-}
-
-// Releases up to 0.8.0 don't announce the size, so the follower frees what it can before it accepts.
-func TestRoomForSnapshotOfUnknownSize(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const capacity = 42 << 20
-		c := startSmallDiskCluster(t, 3, capacity)
-		c.write(t, 1, 6)
-		require.ErrorIs(t, c.follower.capacity.admitSnapshot(&raftpb.Message{}), errMakingRoom)
-		synctest.Wait()
-		require.NoError(t, c.follower.capacity.admitSnapshot(&raftpb.Message{}))
-		c.follower.disk.CheckSpace()
-		assert.InDelta(t, capacity, c.follower.disk.Space().Free, 1<<20)
-	})
 }

@@ -56,11 +56,10 @@ func (s *snapshotStorage) startTransfer(m *raftpb.Message) {
 }
 
 // AnnouncedSize returns the size in bytes of the snapshot that the recipient of a MsgSnap needs room
-// for. It travels in the message's context, which Raft does not use. Releases up to 0.8.0 ignore it and
-// send none, in which case ok is false.
-func AnnouncedSize(m *raftpb.Message) (size int64, ok bool) {
-	size, _ = binary.Varint(m.GetContext())
-	return size, size > 0
+// for. It travels in the message's context, which Raft does not use.
+func AnnouncedSize(m *raftpb.Message) int64 {
+	size, _ := binary.Varint(m.GetContext())
+	return size
 }
 
 // releaseIfSuperseded releases a snapshot that was offered again only so that the follower could

@@ -23,8 +23,8 @@ type identity struct {
 	Incarnation uint64 `json:"incarnation"`
 	CRC32C      uint32 `json:"crc32c"` // checksum of the fields above, each as a little-endian uint64
 
-	// LeasePromise is described at Disk.LeasePromise. It has its own checksum so that builds that
-	// predate the field can still read the file.
+	// LeasePromise is described at Disk.LeasePromise. It has its own checksum because stored
+	// files may lack the field.
 	LeasePromise       time.Duration `json:"lease_promise_nanos,omitempty"`
 	LeasePromiseCRC32C uint32        `json:"lease_promise_crc32c,omitempty"`
 }

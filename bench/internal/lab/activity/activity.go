@@ -71,7 +71,7 @@ func (r *Recorder) Status(ctx context.Context, n *cluster.Node) (*clusterv1.Stat
 	r.mu.Unlock()
 
 	status, err := r.status(ctx, n, time.Unix(0, since))
-	if a := status.GetActivity(); a != nil { // a node of release 0.3.0 reports none
+	if a := status.GetActivity(); a != nil { // nil after an error
 		r.record(n, a, time.Now())
 	}
 	return status, err

@@ -24,8 +24,8 @@ const (
 
 // Capture records at most one stretch. A nil Capture records nothing. It is safe for concurrent use.
 //
-// It reports no errors, because no measurement depends on it. A node that fails to record, such as one of
-// an older build, is listed as lost.
+// It reports no errors, because no measurement depends on it. A node that fails to record is listed
+// as lost.
 type Capture struct {
 	nodes    *cluster.Cluster
 	budget   int

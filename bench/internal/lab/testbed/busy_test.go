@@ -102,7 +102,7 @@ func TestBusiestResources(t *testing.T) {
 		"no first response": {
 			readings: []statuses{{one: busyStatus(1), two: nil}, {one: busyStatus(2), two: busyStatus(30)}},
 		},
-		"older release": {readings: []statuses{{one: {}}, {one: {}}}},
+		"no counters": {readings: []statuses{{one: {}}, {one: {}}}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var periods BusyPeriods

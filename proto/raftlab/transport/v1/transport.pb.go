@@ -698,8 +698,8 @@ func (x *SnapshotOffer) GetWantsChunkAcks() bool {
 	return false
 }
 
-// SnapshotAck acknowledges the offer, the last frame and, if both nodes agree
-// to it, each chunk between them.
+// SnapshotAck acknowledges the offer, the last frame and, if the offer asks
+// for it, each chunk between them.
 type SnapshotAck struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The offset at which to continue. In response to the offer, it is above 0 if an
@@ -708,8 +708,8 @@ type SnapshotAck struct {
 	// Set when the snapshot was verified and passed to Raft, or if the receiver
 	// doesn't need it. It may arrive at any time.
 	Done bool `protobuf:"varint,2,opt,name=done,proto3" json:"done,omitempty"`
-	// Set in response to an offer with wants_chunk_acks. Release 0.4.0 knows
-	// neither field, so a sender waits for acknowledgments only if this is set.
+	// Set in response to an offer with wants_chunk_acks. A sender of release
+	// 0.10.0 expects the acknowledgments only if this is set.
 	AcksChunks    bool `protobuf:"varint,3,opt,name=acks_chunks,json=acksChunks,proto3" json:"acks_chunks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
