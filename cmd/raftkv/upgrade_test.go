@@ -8,48 +8,67 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-
-	"raftlab/internal/clienttest"
-	"raftlab/internal/testutil"
 )
 
-// unpackReleasedData returns a directory with files that raftkv 0.3.0 wrote, and the backup among
-// them. They cover every format version that a release has written, so never regenerate them: add
-// an archive for a new version instead.
-//
-//	fragment/   a data directory with entries of version 3 and a snapshot of version 1, which are
-//	            the formats of the earlier releases too
-//	paced/      a data directory that also has entries of version 4, and a snapshot of version 2
-//	backup.txt  the output of scan, which was the same for both
-func unpackReleasedData(t *testing.T) (dir, backup string) {
-	t.Helper()
-	archive, err := zip.OpenReader("testdata/data-0.3.0.zip")
-	require.NoError(t, err)
-	dir = t.TempDir()
-	require.NoError(t, os.CopyFS(dir, archive))
-	require.NoError(t, archive.Close())
-	content, err := os.ReadFile(filepath.Join(dir, "backup.txt"))
-	require.NoError(t, err)
-	return dir, string(content)
+// storedData describes the archives in testdata, which earlier builds wrote. They cover every format
+// version that a release has written, so never regenerate them: add an archive for a new version instead.
+// Each has the output of scan in backup.txt, and data directories of version 3 with the same keys. These
+// hold a snapshot, and entries that follow it.
+var storedData = []struct {
+	build    string
+	dirs     []string
+	hasItems bool // scan.json has the output of scan -o json, with the versions and revisions
+}{
+	// The first commit with these directories. Its IDENTITY file has no lease promise.
+	{build: "28267734", dirs: []string{"node"}},
+	// fragment has entries of version 3 and a snapshot of version 1. paced also has entries of version 4,
+	// and a snapshot of version 2.
+	{build: "0.3.0", dirs: []string{"fragment", "paced"}},
+	{build: "0.10.0", dirs: []string{"node"}, hasItems: true},
 }
 
-func TestReleasedDataDirectoriesOpen(t *testing.T) {
-	dir, backup := unpackReleasedData(t)
-	for _, name := range []string{"fragment", "paced"} {
-		t.Run(name, func(t *testing.T) {
-			s := startServe(t, "--storage", "wal", "--data-dir", filepath.Join(dir, name))
-			got := raftkv(testutil.Context(t), "", "scan", "", "--endpoints", s.ready.Addr, "--timeout", "1m")
-			assert.Equal(t, outcome{code: exitOK, stdout: backup}, got)
-			s.stop()
-			assert.Equal(t, exitOK, s.wait(t))
-		})
+// unpack returns a directory with the files that a build wrote.
+func unpack(t *testing.T, build string) string {
+	t.Helper()
+	archive, err := zip.OpenReader("testdata/data-" + build + ".zip")
+	require.NoError(t, err)
+	dir := t.TempDir()
+	require.NoError(t, os.CopyFS(dir, archive))
+	require.NoError(t, archive.Close())
+	return dir
+}
+
+func readText(t *testing.T, dir, name string) string {
+	t.Helper()
+	content, err := os.ReadFile(filepath.Join(dir, name))
+	require.NoError(t, err)
+	return string(content)
+}
+
+func TestStoredDataDirectoriesOpen(t *testing.T) {
+	for _, stored := range storedData {
+		for _, name := range stored.dirs {
+			t.Run(stored.build+"/"+name, func(t *testing.T) {
+				t.Parallel()
+				dir := unpack(t, stored.build)
+				s := startServe(t, "--data-dir", filepath.Join(dir, name))
+				assert.Equal(t, readText(t, dir, "backup.txt"), s.do(t, "scan", ""))
+				if stored.hasItems {
+					assert.Equal(t, readText(t, dir, "scan.json"), s.do(t, "scan", "", "-o", "json"))
+				}
+				s.do(t, "put", "after", "the upgrade")
+				s.stop()
+				assert.Equal(t, exitOK, s.wait(t))
+			})
+		}
 	}
 }
 
-func TestReleasedBackupLoads(t *testing.T) {
-	_, backup := unpackReleasedData(t)
-	address := clienttest.Start(t, 1).Addresses()[0]
-	loaded := raftkv(t.Context(), backup, "load", "-", "--endpoints", address)
-	require.Equal(t, outcome{code: exitOK, stdout: "keys loaded: 4\n"}, loaded)
-	assert.Equal(t, backup, raftkv(t.Context(), "", "scan", "", "--endpoints", address).stdout)
+func TestStoredBackupsLoad(t *testing.T) {
+	for _, stored := range storedData {
+		backup := readText(t, unpack(t, stored.build), "backup.txt")
+		loaded, scanned := loadIntoNewCluster(t, backup, "-")
+		assert.Equal(t, exitOK, loaded.code, "%s: %+v", stored.build, loaded)
+		assert.Equal(t, backup, scanned, stored.build)
+	}
 }

@@ -34,8 +34,7 @@ type Sample struct {
 	// Weight is the denominator of a sum over a sum, or the number of samples behind a percentile.
 	Weight float64
 	// Histogram holds the samples behind a percentile. It is nil if the trial has not recorded
-	// them, as release 0.5.0 did not for snapshots and for the nodes. Such percentiles get a
-	// geometric mean.
+	// them. Such percentiles get a geometric mean.
 	Histogram *Histogram
 }
 
