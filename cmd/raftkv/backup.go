@@ -48,7 +48,7 @@ func readBackup(in io.Reader, partial bool, put func(key, value []byte) error) e
 			return err
 		case isLast && limited.N == 0:
 			return fmt.Errorf("line %d is not output of scan: it exceeds %d MiB", n, maxLineSize>>20)
-		case line == "":
+		case strings.Trim(line, " ") == "":
 		case strings.HasPrefix(line, scanTrailerPrefix) && !strings.Contains(line, "\t"):
 			if want := scanTrailer(keys, sum); line != want && !partial {
 				return fmt.Errorf("line %d is %.60q, but the preceding lines require %q: "+
@@ -106,7 +106,7 @@ func parseItem(line string) (key, value []byte, err error) {
 // Printable UTF-8 is left as it is, unless it starts with a quote.
 func quoteIfNeeded(b []byte) string {
 	s := string(b)
-	if !utf8.ValidString(s) || strings.HasPrefix(s, `"`) || strings.ContainsFunc(s, isUnprintable) {
+	if !utf8.ValidString(s) || strings.HasPrefix(s, `"`) || indexUnprintable(s) >= 0 {
 		return strconv.Quote(s)
 	}
 	return s
@@ -118,7 +118,7 @@ func unquoteIfNeeded(s string) ([]byte, error) {
 	if !utf8.ValidString(s) {
 		return nil, errors.New("is not UTF-8: convert the input back to UTF-8")
 	}
-	if i := strings.IndexFunc(s, isUnprintable); i >= 0 {
+	if i := indexUnprintable(s); i >= 0 {
 		return nil, fmt.Errorf("has the unescaped character %.1q", s[i:])
 	}
 	if !strings.HasPrefix(s, `"`) {
@@ -131,4 +131,13 @@ func unquoteIfNeeded(s string) ([]byte, error) {
 	return []byte(text), nil
 }
 
-func isUnprintable(r rune) bool { return !strconv.IsPrint(r) }
+// indexUnprintable returns the offset of the first character that is not printable, or -1. It sees every
+// byte of a backup, so it makes no call for printable ASCII.
+func indexUnprintable(s string) int {
+	for i, r := range s {
+		if (r < ' ' || r > '~') && !strconv.IsPrint(r) {
+			return i
+		}
+	}
+	return -1
+}

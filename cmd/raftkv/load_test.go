@@ -69,7 +69,7 @@ func TestScanAndLoad(t *testing.T) {
 		"byte order mark":     "\ufeff" + crlf,
 		"UTF-16LE":            utf16(unicode.LittleEndian),
 		"UTF-16BE":            utf16(unicode.BigEndian),
-		"empty lines":         "\n" + saved + "\r\n",
+		"empty lines":         "\n" + saved + "  \r\n",
 		"no final line break": strings.TrimSuffix(saved, "\n"),
 	} {
 		for _, partial := range []string{"--partial=false", "--partial"} {

@@ -57,7 +57,7 @@ func OpenCA(dir string) (*CA, error) {
 
 	pair, err := tls.X509KeyPair(certPEM, keyPEM)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%s with %s: %w", ca.CertFile, keyFile, err)
 	}
 	ca.certificate = pair.Leaf
 	ca.key = pair.PrivateKey.(crypto.Signer)
