@@ -22,7 +22,7 @@ func TestRecordWrites(t *testing.T) {
 	h.recordWrites(p, 1100, 1107, 1110)
 	total := h.Writes.Snapshot()
 	assert.EqualValues(t, 3, total.Count())
-	assert.Equal(t, []float64{(30 + 2*60) / 3., 100, 300, 600, 0, 7, 3}, total.PartMeans(0, 1))
+	assert.Equal(t, []float64{(30 + 2*60) / 3., 100, 300, 600, 7, 3}, total.PartMeans(0, 1))
 	assert.EqualValues(t, 3, h.Apply.Snapshot().Count())
 	assert.EqualValues(t, 3, h.Respond.Snapshot().Count())
 }
