@@ -50,9 +50,8 @@ type VirtualConn interface {
 	// Split returns the CPU of this end's host, which may be nil, and the connection without it. A [Route]
 	// lies between the two.
 	Split() (*simcpu.CPU, io.ReadWriter)
-	// FitHop makes the hop of the written bytes, or of both directions, a part of a positive delay. It
-	// returns the mean of that part. A delay of 0 restores the network's own hop.
-	FitHop(delay time.Duration, bothWays bool) time.Duration
+	// MeanHop returns the mean duration of that hop.
+	MeanHop() time.Duration
 }
 
 // Conn is a connection whose bytes take an emulated [Route]. It behaves like a socket, and is safe for
@@ -232,7 +231,7 @@ func (c *Conn) fitHop(link *Shaper) time.Duration {
 	if !ok || c.route.Link == nil { // without a link, the other end decides
 		return 0
 	}
-	return virtual.FitHop(link.delay, c.route.DelaysReads)
+	return min(virtual.MeanHop(), link.delay)
 }
 
 // updateFlows follows a change of the link.

@@ -42,10 +42,9 @@ type conn struct {
 
 	writable      alarm
 	writeDeadline time.Time
-	isWriting     bool          // keeps concurrent writes from interleaving
-	hop           time.Duration // mean delay of the outgoing packets
-	lastDeparture time.Time     // when the latest outgoing packet has left the host
-	lastArrival   time.Time     // when that packet arrives
+	isWriting     bool      // keeps concurrent writes from interleaving
+	lastDeparture time.Time // when the latest outgoing packet has left the host
+	lastArrival   time.Time // when that packet arrives
 }
 
 // packet is a part of a write, or the end of the stream.
@@ -60,7 +59,6 @@ type packet struct {
 func (n *Network) newConnLocked(local addr, route, openedAlong Route) *conn {
 	c := &conn{network: n, addr: local, route: route, openedAlong: openedAlong}
 	c.cpu = n.cpus[route.From]
-	c.hop = MeanHopDelay
 	c.readable.L = &n.mu
 	c.writable.L = &n.mu
 	n.conns[c] = true
@@ -202,7 +200,7 @@ func (c *conn) sendLocked(p *packet, departure time.Time) {
 	// Packets that leave together share one delay, or a large write would always get the longest.
 	if !departure.Equal(c.lastDeparture) {
 		c.lastDeparture = departure
-		c.lastArrival = departure.Add(c.network.delayLocked(c.route, c.hop))
+		c.lastArrival = departure.Add(c.network.delayLocked(c.route))
 	}
 	p.arrival = c.lastArrival
 

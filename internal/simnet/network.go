@@ -24,9 +24,9 @@ import (
 	"raftlab/internal/timer"
 )
 
-// Bytes take a uniformly random time between MinHopDelay and MaxHopDelay to reach another host, unless
-// package shaper asks for a shorter hop. Without a delay, a closed loop would never let virtual time
-// advance, and with a constant one, several hosts would work in the same instant.
+// Bytes take a uniformly random time between MinHopDelay and MaxHopDelay to reach another host. Without
+// a delay, a closed loop would never let virtual time advance, and with a constant one, several hosts would work
+// in the same instant. Package shaper counts this hop as a part of a link's delay, which is therefore never shorter.
 const (
 	MeanHopDelay = 50 * time.Microsecond
 	MinHopDelay  = MeanHopDelay / 2
@@ -121,9 +121,9 @@ func (n *Network) isPartitionedLocked(route Route) bool {
 	return n.links[route].Partitioned || n.hosts[route.From].poweredOff || n.hosts[route.To].poweredOff
 }
 
-// delayLocked draws the time that a packet takes along a route whose hop has the given mean.
-func (n *Network) delayLocked(route Route, hop time.Duration) time.Duration {
-	return n.Delay + n.links[route].Delay + n.randomLocked(hop/2, hop+hop/2)
+// delayLocked draws the time that a packet takes along a route.
+func (n *Network) delayLocked(route Route) time.Duration {
+	return n.Delay + n.links[route].Delay + n.randomLocked(MinHopDelay, MaxHopDelay)
 }
 
 func (n *Network) randomLocked(low, high time.Duration) time.Duration {
@@ -183,7 +183,7 @@ func (n *Network) attempt(route Route) (duration time.Duration, isAnswered bool)
 	if n.isPartitionedLocked(route) || n.isPartitionedLocked(route.reverse()) {
 		return time.Second, false // TCP retransmits the SYN
 	}
-	return n.delayLocked(route, MeanHopDelay) + n.delayLocked(route.reverse(), MeanHopDelay), true
+	return n.delayLocked(route) + n.delayLocked(route.reverse()), true
 }
 
 func (n *Network) connect(route Route, incarnation int, to addr) (net.Conn, error) {

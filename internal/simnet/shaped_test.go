@@ -17,8 +17,8 @@ func TestHopIsPartOfAGivenDelay(t *testing.T) {
 	const us = time.Microsecond
 	for delay, want := range map[time.Duration]time.Duration{
 		0:               2 * MeanHopDelay,
-		time.Nanosecond: 2 * minMeanHopDelay,
-		10 * us:         20 * us,
+		time.Nanosecond: 2 * MeanHopDelay,
+		10 * us:         2 * MeanHopDelay, // a longer delay is never faster,
 		90 * us:         180 * us,
 		500 * us:        1000 * us,
 	} {
