@@ -78,6 +78,7 @@ func (a *Analyzer) boundLoss(c answer.Comparison, level float64) *answer.Compari
 			continue
 		}
 		bound.MakeBound()
+		bound.Ratio.DirectionOnly = hasOnlyDirection(c.Metric, v, baseline, bound.Ratio)
 		if sides[0] == v {
 			return &bound
 		}

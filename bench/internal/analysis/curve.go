@@ -116,8 +116,12 @@ func (a *Analyzer) newCurve(axis string, points []answer.CurvePoint, perMB bool)
 	if slices.Contains(param.AppendLimits, setting.NameOf(axis)) { // the appends need not be full
 		c.Metrics = slices.Insert(c.Metrics, 1, results.MetricEntriesPerAppend)
 	}
-	for _, metric := range c.Metrics {
-		setMetric(&c, metric, working)
+	for _, v := range working {
+		for _, metric := range c.Metrics {
+			if e := v.Estimate(metric); e.N > 0 {
+				c.Point(v.Variant.ID).Metrics[metric] = e
+			}
+		}
 	}
 	return c
 }
@@ -140,35 +144,4 @@ func curveMetrics(primary string, perMB bool) []string {
 		others = []string{cost, cpu, throughput, results.MetricPeakMemory}
 	}
 	return append([]string{primary}, xslices.Without(others, primary)...)
-}
-
-// setMetric sets one metric of the points of the given variants.
-func setMetric(c *answer.Curve, metric string, variants []*Samples) {
-	var banded []*Samples
-	var values [][]float64
-	for _, v := range variants {
-		e := v.Estimate(metric)
-		if e.N == 0 {
-			continue
-		}
-		c.Point(v.Variant.ID).Metrics[metric] = e
-
-		// The other rules have intervals of their own, and bounds have no mean.
-		if v.ruleOf(metric).Kind == results.KindGeometricMean && !e.Censored {
-			banded = append(banded, v)
-			values = append(values, v.values[metric])
-		}
-	}
-	if c.Simulated { // there is no drift to leave out, so a band would only spread the noise of one point over all
-		return
-	}
-	for i, e := range stats.Band(values, stats.Confidence) {
-		if e.Hi <= e.Lo { // without any noise there is no band, and rounding errors must not make one
-			continue
-		}
-		// A variant has the same value everywhere in a report, even if the band lacks some of its trials.
-		metrics := c.Point(banded[i].Variant.ID).Metrics
-		e.Optimistic = metrics[metric].Optimistic
-		metrics[metric] = e.WithCenter(metrics[metric].Center)
-	}
 }

@@ -18,6 +18,9 @@ const (
 	// maxQueuePersistence is the largest queuePersistence at which trials see enough queueing
 	// episodes to estimate a percentile.
 	maxQueuePersistence = 0.05
+	// maxThroughputSpread is the ratio of the fastest trial to the slowest from which they have no mean. The machine
+	// or the cluster was then in different states, and a mean would describe none of them.
+	maxThroughputSpread = 2
 )
 
 // Estimate returns the value of a metric over all repetitions, with its confidence interval or range. It
@@ -31,7 +34,7 @@ func (s *Samples) Estimate(metric string) stats.Estimate {
 	}
 
 	e := s.statistic(metric).Summary(stats.Confidence)
-	if e.HasInterval() && results.IsLatency(metric) && s.Variant.Rate() > 0 {
+	if e.HasInterval() && e.N >= stats.MinRepetitions && results.IsLatency(metric) && s.Variant.Rate() > 0 {
 		e = s.statistic(metric).Interval(stats.Confidence) // TooShort needs more than a range
 	}
 	whole := cmp.Or(s.ruleOf(metric).ShareOf, metric)
@@ -41,8 +44,24 @@ func (s *Samples) Estimate(metric string) stats.Estimate {
 	if s.IsCensored(metric) || results.IsFailedLatency(metric, e.Center) {
 		return stats.Estimate{Center: e.Center, N: e.N, Censored: true}
 	}
+	if all := s.statistic(whole).Range(); results.IsThroughput(whole) && !s.Variant.IsSimulated() &&
+		all.HasInterval() && all.Hi >= maxThroughputSpread*all.Lo {
+		center := e.Center
+		e = s.statistic(metric).Range()
+		e.Center = center
+		e.Scattered = true
+	}
 	e.Optimistic = slices.Contains(s.optimisticRates, metric)
 	return e
+}
+
+// hasOnlyDirection reports whether the ratio of two variants' metric has no meaningful size. The quotient of two
+// upper bounds is no bound, and that of scattered trials needs an interval to show how little it says. An A/A control
+// is about the noise, whatever its values mean.
+func hasOnlyDirection(metric string, v, baseline *Samples, ratio stats.Estimate) bool {
+	a, b := v.Estimate(metric), baseline.Estimate(metric)
+	isUnknown := a.Optimistic && b.Optimistic || (a.Scattered || b.Scattered) && !ratio.HasInterval()
+	return isUnknown && v.Variant.Role != results.RoleAA
 }
 
 // ratios divides the variants' values of a metric by the baseline's. The intervals hold simultaneously
@@ -54,6 +73,7 @@ func (a *Analyzer) ratios(metric string, level float64, baseline *Samples, varia
 		if ratios[i].N > 0 && results.IsThroughput(metric) {
 			ratios[i] = ratios[i].WithCenter(v.Estimate(metric).Center / baseline.Estimate(metric).Center)
 		}
+		ratios[i].DirectionOnly = ratios[i].N > 0 && hasOnlyDirection(metric, v, baseline, ratios[i])
 	}
 	return ratios
 }
@@ -117,7 +137,8 @@ func (s *Samples) TooShort(metric string) bool {
 		return false
 	}
 	e := s.Estimate(metric)
-	return e.Hi > maxIntervalRatio*e.Lo || queuePersistence(s.timeSeries) > maxQueuePersistence
+	isWide := e.N >= stats.MinRepetitions && e.Hi > maxIntervalRatio*e.Lo
+	return isWide || queuePersistence(s.timeSeries) > maxQueuePersistence
 }
 
 // queuePersistence returns the lag-1 autocovariance of the logarithm of the median latency. It is

@@ -13,6 +13,8 @@ type Speedup struct {
 	Metric string
 	// Factor is above 1 if the variant was better. It is 1 if there is no difference or no value.
 	Factor float64
+	// DirectionOnly is as in [stats.Estimate].
+	DirectionOnly bool
 }
 
 // Speedups compares a variant with its baseline, so that a single trial can select what to measure properly.
@@ -34,13 +36,15 @@ func (a *Analyzer) Speedups(id string) (primary, secondary Speedup) {
 
 	speedup := func(metric string) Speedup {
 		value, usual := v.statistic(metric).Value, baseline.statistic(metric).Value
-		switch hasValues := value > 0 && usual > 0; {
-		case !hasValues:
+		if hasValues := value > 0 && usual > 0; !hasValues {
 			return same
-		case results.Direction(metric) == stats.HigherIsBetter:
-			return Speedup{Metric: metric, Factor: value / usual}
 		}
-		return Speedup{Metric: metric, Factor: usual / value}
+		s := Speedup{Metric: metric, Factor: usual / value}
+		if results.Direction(metric) == stats.HigherIsBetter {
+			s.Factor = value / usual
+		}
+		s.DirectionOnly = hasOnlyDirection(metric, v, baseline, stats.Estimate{})
+		return s
 	}
 	if baseline.MissesRate() && !v.MissesRate() {
 		return speedup(metric), Speedup{Factor: math.Inf(1)}

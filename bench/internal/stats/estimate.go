@@ -1,5 +1,10 @@
 package stats
 
+import (
+	"encoding/json"
+	"math"
+)
+
 const (
 	// Confidence is the confidence level of a run's comparisons.
 	Confidence = 0.95
@@ -33,6 +38,47 @@ type Estimate struct {
 	// Optimistic reports that a rate comes from a model that overestimates it, so that it is an upper
 	// bound for a real system. Unlike a censored estimate, it has an interval and can be compared.
 	Optimistic bool `json:"optimistic,omitempty"`
+	// Scattered reports that the values differ too much to have a mean. Lo and Hi are then their minimum and
+	// maximum. Center serves to order and to compare estimates, and is in no output.
+	Scattered bool `json:"scattered,omitempty"`
+	// DirectionOnly reports that the size of a ratio means nothing. Its figures decide its verdict, but outputs
+	// have only [Estimate.Direction].
+	DirectionOnly bool `json:"-"`
+}
+
+// MarshalJSON leaves out the figures that Scattered and DirectionOnly withhold.
+func (e Estimate) MarshalJSON() ([]byte, error) {
+	type fields Estimate
+	switch {
+	case e.DirectionOnly:
+		return json.Marshal(struct {
+			Direction string `json:"direction"`
+			N         int    `json:"n"`
+		}{Direction: e.Direction(), N: e.N})
+	case e.Scattered:
+		return json.Marshal(struct {
+			fields
+			Center float64 `json:"center,omitempty"` // hides that of fields
+		}{fields: fields(e)})
+	}
+	return json.Marshal(fields(e))
+}
+
+// Same is the [Estimate.Direction] of a negligible difference.
+const Same = "the same"
+
+// Direction says whether the numerator of a ratio is "lower", "higher" or the [Same], or that this is
+// "unknown".
+func (e Estimate) Direction() string {
+	switch {
+	case e.Verdict(HigherIsBetter) == Equivalent, !e.HasInterval() && math.Abs(e.Center-1) <= negligibleMargin:
+		return Same
+	case e.HasInterval() && !e.Significant():
+		return "unknown"
+	case e.Center < 1:
+		return "lower"
+	}
+	return "higher"
 }
 
 // HasInterval reports whether the estimate has a confidence interval.

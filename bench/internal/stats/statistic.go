@@ -89,11 +89,6 @@ func WeightedMean(trials, weights []float64) Statistic {
 	})
 }
 
-// arePositive ignores NaNs.
-func arePositive(values []float64) bool {
-	return !slices.ContainsFunc(values, func(x float64) bool { return x <= 0 })
-}
-
 // Maximum returns the largest of the finite values.
 func Maximum(trials []float64) Statistic {
 	s := NewStatistic(trials, func(without int) float64 { return slices.Max(valuesWithout(trials, without)) })
@@ -222,21 +217,29 @@ func (s Statistic) linearInterval(confidence float64) Estimate {
 	return e
 }
 
-// Summary describes the statistic of one variant. It has a confidence interval if the range of the
-// trials would be more than enough for one, which at 95% takes six repetitions. With fewer, it has that
-// range, at a lower confidence level. A maximum has neither, because no sample bounds it from above.
-func (s Statistic) Summary(confidence float64) Estimate {
+// Range describes the statistic by the range of its trials. Its Confidence is that with which the range covers the
+// center of a symmetric distribution, which it misses only if all values fall on one side of that.
+func (s Statistic) Range() Estimate {
 	values := finiteValues(s.Trials)
 	e := Estimate{Center: s.Value, N: len(values)}
-	// The range misses the center of a symmetric distribution only if all values fall on one side of it.
-	rangeConfidence := 1 - math.Pow(0.5, float64(e.N-1))
-	switch {
-	case e.N < MinRepetitions || s.isMaximum:
-	case rangeConfidence < confidence:
+	if e.N > 1 {
 		e.Lo = slices.Min(values)
 		e.Hi = slices.Max(values)
-		e.Confidence = rangeConfidence
-	case arePositive(values):
+		e.Confidence = 1 - math.Pow(0.5, float64(e.N-1))
+	}
+	return e
+}
+
+// Summary describes the statistic of one variant. It has a confidence interval if its [Statistic.Range] would be
+// more than enough for one, which at 95% takes six repetitions. With fewer, it has that range. A maximum has
+// neither, because no sample bounds it from above.
+func (s Statistic) Summary(confidence float64) Estimate {
+	e := s.Range()
+	switch {
+	case s.isMaximum:
+		e = Estimate{Center: e.Center, N: e.N}
+	case e.Confidence < confidence:
+	case e.Lo > 0:
 		e = s.Interval(confidence)
 	default:
 		e = s.linearInterval(confidence)

@@ -18,8 +18,8 @@ func TestSummaryOfAverage(t *testing.T) {
 	}{
 		{values: nil},
 		{values: []float64{nan}},
-		{values: []float64{2, nan, 8}, want: Estimate{Center: 4, N: 2}},
-		{values: []float64{0, 1, 9}, want: Estimate{N: 3}},
+		{values: []float64{2, nan, 8}, want: Estimate{Center: 4, Lo: 2, Hi: 8, Confidence: 0.5, N: 2}},
+		{values: []float64{0, 1, 9}, want: Estimate{Hi: 9, Confidence: 0.75, N: 3}},
 		{values: []float64{1, 2, 8, 16}, want: Estimate{Center: 4, Lo: 1, Hi: 16, Confidence: 0.875, N: 4}},
 		// The binary logarithms have a standard error of 0.4472, and the critical value of t is 2.571.
 		{values: []float64{2, 2, 2, 8, 8, 8}, want: Estimate{Center: 4, Lo: 1.803, Hi: 8.874, Confidence: 0.95, N: 6}},

@@ -33,8 +33,8 @@ type CurvePoint struct {
 	Value string `json:"value"`
 	// X is Value as a number, with sizes in bytes and durations in seconds.
 	X float64 `json:"x"`
-	// Metrics holds the estimates by key. Their centers are those of [VariantSummary.Metrics]. In real time,
-	// most of their intervals come from [stats.Band]. It is empty for a variant that did not work.
+	// Metrics holds the estimates of [VariantSummary.Metrics] that the curve shows. It is
+	// empty for a variant that did not work.
 	Metrics map[string]stats.Estimate `json:"metrics"`
 }
 

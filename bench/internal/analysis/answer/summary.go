@@ -153,9 +153,9 @@ func (v *VariantSummary) Status() string {
 	return StatusOK
 }
 
-// IsExact reports whether an estimate of a metric is a positive value, and neither a bound nor a failure.
+// IsExact reports whether an estimate of a metric is a positive value, and not a bound, a range or a failure.
 func IsExact(metric string, e stats.Estimate) bool {
-	return e.Center > 0 && !e.Censored && !results.IsFailedLatency(metric, e.Center)
+	return e.Center > 0 && !e.Censored && !e.Scattered && !results.IsFailedLatency(metric, e.Center)
 }
 
 // OperationCounts counts the operations of one type in the valid trials of a variant.

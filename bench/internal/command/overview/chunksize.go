@@ -122,7 +122,8 @@ func summarizeChunkSizes(c comparison) string {
 // describeLoss gives the change in a variant's row as "(-31%)", if that is the significant loss for which it is to be
 // avoided. It returns "" if the variant loses in another metric, or only to others than the baseline.
 func describeLoss(c comparison, v *answer.VariantSummary) string {
-	if change := c.ComparisonOf(v.Variant.ID); change.Verdict == stats.Worse && change.Matters() {
+	if change := c.ComparisonOf(v.Variant.ID); change.Verdict == stats.Worse && change.Matters() &&
+		!change.Ratio.DirectionOnly {
 		return "(" + phrase.Delta(change.Ratio) + ")"
 	}
 	return ""

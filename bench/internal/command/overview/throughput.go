@@ -98,7 +98,10 @@ func ratesOf(variants []*answer.VariantSummary) []stats.Estimate {
 // rateCells formats a throughput and its interval.
 func rateCells(e stats.Estimate, format func(float64) string) (rate, spread string) {
 	rate = format(e.Center)
-	if e.Optimistic {
+	switch {
+	case e.Scattered:
+		rate = format(e.Lo) + "–" + format(e.Hi)
+	case e.Optimistic:
 		rate = "at most " + rate
 	}
 	return rate, cmp.Or(phrase.Range(e, format), doc.Missing)
@@ -186,6 +189,8 @@ func summarizeCalls(r *report.Report) string {
 			subject := "With " + withCPULimit(param.Clients.In(v.Config).Label(), v) +
 				", client-side batching (calls=batched)"
 			switch {
+			case pair.Significant() && pair.Ratio.DirectionOnly:
+				return subject + " " + phrase.Change(&pair) + " than unary RPCs."
 			case pair.Significant() && !pair.Ratio.Equivalent() && results.IsThroughput(pair.Metric):
 				return fmt.Sprintf("%s has %s the throughput of unary RPCs.", subject, humanize.Factor(pair.Ratio.Center))
 			case pair.Ratio.Equivalent():

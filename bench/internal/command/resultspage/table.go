@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -93,10 +92,6 @@ func newRow(r *report.Report, id string, result *answer.Result) variantRow {
 	row := variantRow{VariantSummary: *r.Variant(id), change: *r.ComparisonOf(id)}
 	row.labels = variantLabels(r, &row.Variant)
 	row.isBaseline = id == result.Baseline && len(result.Rows) > 1
-	if curve := r.CurveOf(result); curve != nil { // its intervals are the band that the report draws
-		row.Metrics = maps.Clone(row.Metrics)
-		maps.Copy(row.Metrics, curve.Point(id).Metrics)
-	}
 	return row
 }
 
@@ -136,7 +131,7 @@ func (row *variantRow) comparisonBy(metric string) *answer.Comparison {
 func formatChange(r *report.Report, c *answer.Comparison) string {
 	size := phrase.Delta(c.Ratio)
 	bounds := phrase.DeltaBounds(c.Ratio)
-	if r.Run.ComparesStores() && c.Ratio.HasInterval() {
+	if r.Run.ComparesStores() && c.Ratio.HasInterval() && !c.Ratio.DirectionOnly {
 		size = fmt.Sprintf("%.2fx", c.Ratio.Center)
 		bounds = humanize.Bounds(fmt.Sprintf("%.2fx", c.Ratio.Lo), fmt.Sprintf("%.2fx", c.Ratio.Hi))
 	}
@@ -144,7 +139,7 @@ func formatChange(r *report.Report, c *answer.Comparison) string {
 	case c.Fails():
 		return doc.Missing
 	case c.BestCase != nil:
-		return phrase.Delta(c.BestCase.Ratio) + " " + phrase.Bound(c.BestCase)
+		return phrase.Join(" ", phrase.Delta(c.BestCase.Ratio), phrase.Bound(c.BestCase))
 	case c.Ratio.Significant():
 		return phrase.Join(" ", size, bounds)
 	}

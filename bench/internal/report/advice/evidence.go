@@ -57,7 +57,7 @@ func (w *writer) figure(c *answer.Comparison, topics ...string) string {
 		return phrase.Capitalize(w.clause(c)) + "."
 	}
 	rival := w.name(c.Baseline)
-	if c.Significant() && humanize.IsFactor(c.Ratio.Center) && isNoun(rival) {
+	if c.Significant() && !c.Ratio.DirectionOnly && humanize.IsFactor(c.Ratio.Center) && isNoun(rival) {
 		return w.withLoad(fmt.Sprintf("It has %s the %s of %s", phrase.Magnitude(c), quantityOf(c), rival), c) + "."
 	}
 	return "Its " + w.predicate(c, rival) + "."
@@ -81,6 +81,8 @@ func (w *writer) predicate(c *answer.Comparison, rival string) string {
 		trials = phrase.Trials(ratio)
 	case ratio.Equivalent():
 		relation, conjunction = "is within "+phrase.MaxDeviation(ratio), "of that"
+	case ratio.DirectionOnly:
+		relation, conjunction = "may be lower or higher", "than"
 	default:
 		percent := func(bound float64) string { return strings.TrimLeft(humanize.PercentChange(bound), "+-") }
 		relation = fmt.Sprintf("may be up to %s lower or %s higher", percent(ratio.Lo), percent(ratio.Hi))
@@ -93,7 +95,7 @@ func (w *writer) predicate(c *answer.Comparison, rival string) string {
 // change formats a significant comparison for an aside: "-31%", or "2.0x p99 latency" unless it is by throughput.
 func (w *writer) change(c *answer.Comparison) string {
 	text := phrase.Delta(c.Ratio)
-	if !results.IsThroughput(c.Metric) {
+	if !results.IsThroughput(c.Metric) || c.Ratio.DirectionOnly {
 		text += " " + quantityOf(c)
 	}
 	return phrase.Join(" ", text, phrase.Bound(c))

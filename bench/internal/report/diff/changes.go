@@ -11,6 +11,7 @@ import (
 	"raftlab/bench/internal/report/tables"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/param"
+	"raftlab/bench/internal/stats"
 	"raftlab/internal/humanize"
 )
 
@@ -129,13 +130,13 @@ func (v variant) cell(metric string) tables.Cell {
 
 // change formats the change in a metric. There is none unless both variants have an exact value.
 func (p pair) change(metric string) string {
-	var values [2]float64
+	var values [2]stats.Estimate
 	for i, v := range p.variants {
-		e, _ := v.Stated(metric)
-		if !v.Worked() || !answer.IsExact(metric, e) {
+		values[i], _ = v.Stated(metric)
+		if !v.Worked() || !answer.IsExact(metric, values[i]) {
 			return doc.Missing
 		}
-		values[i] = e.Center
 	}
-	return humanize.Delta(values[1] / values[0])
+	a, b := values[0], values[1]
+	return phrase.Delta(stats.Estimate{Center: b.Center / a.Center, DirectionOnly: a.Optimistic && b.Optimistic})
 }

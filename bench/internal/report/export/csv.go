@@ -110,6 +110,7 @@ func csvColumns(rows []csvRow) []csvColumn {
 		{heading: "deciding pair", isOptional: true, cell: csvRow.sideOfPair},
 		csvTextColumn("censored", csvRow.censoredMetrics),
 		{heading: "at most", isOptional: true, cell: csvRow.optimisticMetrics},
+		{heading: "min-max", isOptional: true, cell: csvRow.scatteredMetrics},
 		csvTextColumn("problem", func(row csvRow) string { return row.Error }),
 		{heading: "note", isOptional: true, cell: func(row csvRow) string { return csvText(row.Variant.Note) }},
 	})
@@ -140,7 +141,7 @@ func csvMetricColumn(m *results.Metric) csvColumn {
 	}
 	c.cell = func(row csvRow) string {
 		e, ok := row.Stated(m.Key)
-		if !ok || !row.Worked() || results.IsFailedLatency(m.Key, e.Center) {
+		if !ok || !row.Worked() || e.Scattered || results.IsFailedLatency(m.Key, e.Center) {
 			return ""
 		}
 		return csvNumber(e.Center / size)
@@ -180,16 +181,21 @@ func csvComparisonColumns() []csvColumn {
 			return cell(row)
 		}}
 	}
-	percent := func(ratio float64) string { return csvNumber(100 * (ratio - 1)) }
+	percent := func(row csvRow, ratio float64) string {
+		if row.change.Ratio.DirectionOnly {
+			return ""
+		}
+		return csvNumber(100 * (ratio - 1))
+	}
 	return []csvColumn{
 		column("baseline", false, func(row csvRow) string {
 			return csvText(row.report.Variant(row.change.Baseline).Variant.Name)
 		}),
 		column("compared by", false, func(row csvRow) string { return results.MetricByKey(row.change.Metric).Name }),
-		column("change (%)", false, func(row csvRow) string { return percent(row.change.Ratio.Center) }),
+		column("change (%)", false, func(row csvRow) string { return percent(row, row.change.Ratio.Center) }),
 		column("change, bound", false, func(row csvRow) string { return phrase.Bound(row.change) }),
-		column("change, CI low (%)", true, func(row csvRow) string { return percent(row.change.Ratio.Lo) }),
-		column("change, CI high (%)", true, func(row csvRow) string { return percent(row.change.Ratio.Hi) }),
+		column("change, CI low (%)", true, func(row csvRow) string { return percent(row, row.change.Ratio.Lo) }),
+		column("change, CI high (%)", true, func(row csvRow) string { return percent(row, row.change.Ratio.Hi) }),
 		column("verdict", false, func(row csvRow) string { return string(row.change.Verdict) }),
 	}
 }
@@ -234,6 +240,18 @@ func (row csvRow) optimisticMetrics() string {
 		}
 	}
 	return strings.Join(names, ", ")
+}
+
+// scatteredMetrics gives the ranges of the throughputs whose cells are empty because they have no mean.
+func (row csvRow) scatteredMetrics() string {
+	var ranges []string
+	for _, m := range results.Metrics {
+		if e := row.Metrics[m.Key]; row.Worked() && e.Scattered {
+			_, size := csvUnit(&m)
+			ranges = append(ranges, csvNumber(e.Lo/size)+" to "+csvNumber(e.Hi/size)+" "+m.Name)
+		}
+	}
+	return strings.Join(ranges, ", ")
 }
 
 // csvNumber formats a number with six significant digits, but with all those before the decimal point.

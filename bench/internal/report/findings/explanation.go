@@ -280,6 +280,9 @@ func describeUndecided(result *answer.Result, c *answer.Comparison, label string
 	if w := cmp.Or(c.Warning, result.Warning()); w != nil { // it has its own remedy
 		return fmt.Sprintf("Inconclusive: %s may help, but %s.", label, w)
 	}
+	if c.Ratio.DirectionOnly {
+		return fmt.Sprintf("Inconclusive: %s may help. More repetitions can decide it.", label)
+	}
 	change := phrase.Aside(phrase.Delta(c.Ratio), phrase.CI(c.Ratio))
 	return fmt.Sprintf("Inconclusive: %s may help, with a change in %s of %s. More repetitions can decide it.",
 		label, results.MetricByKey(c.Metric).Quantity, change)

@@ -174,8 +174,11 @@ func (m measurement) spread() string {
 	if m.Trials < 2 {
 		return ""
 	}
-	text := fmt.Sprintf("geometric mean of %d", m.Trials)
 	e := m.Metrics[results.MetricThroughput]
+	if e.Scattered {
+		return fmt.Sprintf("min–max of %d, which differ too much for a mean", m.Trials)
+	}
+	text := fmt.Sprintf("geometric mean of %d", m.Trials)
 	if interval := phrase.Range(e, humanize.Count); interval != "" {
 		text += fmt.Sprintf(", %s %s ops/s", phrase.IntervalHeading([]stats.Estimate{e}), interval)
 	}

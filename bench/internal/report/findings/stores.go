@@ -84,6 +84,8 @@ func formatStoreCell(value string, v *answer.VariantSummary, c *answer.Compariso
 		return value + " (~)"
 	case c.Verdict == stats.Inconclusive || c.Ratio.N == 0:
 		return value + " (?)"
+	case c.Ratio.DirectionOnly:
+		return phrase.Aside(value, c.Ratio.Direction())
 	}
 	return fmt.Sprintf("%s (%.2fx)", value, c.Ratio.Center)
 }
@@ -147,6 +149,10 @@ func formatStoreRatio(c *answer.Comparison) string {
 		return "has no valid trials"
 	case c.Warning != nil:
 		return "is inconclusive"
+	case c.Ratio.DirectionOnly && c.Ratio.HasInterval() && !c.Significant():
+		return "is " + string(c.Verdict)
+	case c.Ratio.DirectionOnly:
+		return "is " + c.Ratio.Direction()
 	case !c.Ratio.HasInterval():
 		return factor(c.Ratio.Center)
 	}

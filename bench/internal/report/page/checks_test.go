@@ -95,7 +95,7 @@ func TestWideIntervalsAreInconclusive(t *testing.T) {
 
 	assert.Contains(t, reporttest.Unwrap(reporttest.RenderText(t, withNoise(reporttest.SettingsReport(), "v04"))),
 		"=> Avoid batching=none. Its throughput is 30% lower than with the baseline.")
-	assert.Regexp(t, `hashicorp +[\d.k]+ \(\?\)`, reporttest.RenderText(t, withNoise(reporttest.StoresReport(), "v04")))
+	assert.Regexp(t, `hashicorp +[\d.k–]+ \(\?\)`, reporttest.RenderText(t, withNoise(reporttest.StoresReport(), "v04")))
 	assert.Contains(t, reporttest.RenderHTML(t, withNoise(reporttest.ChunkSizeReport(), "v02")),
 		"</span>inconclusive <small>")
 }

@@ -22,6 +22,8 @@ func Comparison(c *answer.Comparison) string {
 		return name + " has no result (" + Problem(c) + ")"
 	case c.Warning != nil:
 		return c.Warning.String()
+	case !c.HasEvidence() && c.Ratio.DirectionOnly:
+		return fmt.Sprintf("%s is %s with %s", results.MetricByKey(c.Metric).Quantity, Tentative(c.Ratio), name)
 	case !c.HasEvidence() && c.Ratio.N > 0:
 		return fmt.Sprintf("%s changes %s by %s", name, results.MetricByKey(c.Metric).Quantity, Tentative(c.Ratio))
 	case !c.HasEvidence():
@@ -39,6 +41,8 @@ func Comparison(c *answer.Comparison) string {
 func Change(c *answer.Comparison) string {
 	quantity := results.MetricByKey(c.Metric).Quantity
 	switch ratio := c.Ratio.Center; {
+	case c.Ratio.DirectionOnly:
+		return "has a " + c.Ratio.Direction() + " " + quantity
 	case humanize.IsFactor(ratio):
 		return "raises " + quantity + " " + Magnitude(c)
 	case ratio < 1:
@@ -48,9 +52,13 @@ func Change(c *answer.Comparison) string {
 }
 
 // Magnitude formats the size of a comparison's change without its sign: "41%", "2.3x" or "at least 2.3x".
+// It returns "" if only the direction is known.
 func Magnitude(c *answer.Comparison) string {
 	size := strings.TrimLeft(Delta(c.Ratio), "+-")
-	if c.IsBound {
+	switch {
+	case c.Ratio.DirectionOnly:
+		return ""
+	case c.IsBound:
 		return "at least " + size
 	}
 	return size
@@ -60,8 +68,10 @@ func Magnitude(c *answer.Comparison) string {
 // "41% lower", or "2.3x as high". conjunction is the word that would introduce the baseline.
 func Relation(c *answer.Comparison) (relation, conjunction string) {
 	switch ratio := c.Ratio.Center; {
-	case Delta(c.Ratio) == humanize.Delta(1):
-		return "the same", "as"
+	case Delta(c.Ratio) == humanize.Delta(1), Delta(c.Ratio) == stats.Same:
+		return stats.Same, "as"
+	case c.Ratio.DirectionOnly:
+		return c.Ratio.Direction(), "than"
 	case humanize.IsFactor(ratio):
 		return Magnitude(c) + " as high", "as"
 	case ratio < 1:
@@ -84,7 +94,7 @@ func Trials(ratio stats.Estimate) string {
 // Bound returns what follows the ratio of a comparison if that is only a bound, such as "or worse",
 // and otherwise "".
 func Bound(c *answer.Comparison) string {
-	if !c.IsBound {
+	if !c.IsBound || c.Ratio.DirectionOnly {
 		return ""
 	}
 	return "or " + string(c.Verdict)

@@ -46,8 +46,12 @@ func Formatter(m *results.Metric) func(float64) string {
 	return func(value float64) string { return Value(m, value) }
 }
 
-// Estimate formats the center of an estimate, and marks it if it is only a bound.
+// Estimate formats the center of an estimate, and marks it if it is only a bound. Scattered values have their
+// range instead.
 func Estimate(m *results.Metric, e stats.Estimate) string {
+	if e.Scattered {
+		return m.Format(e.Lo) + "–" + m.Format(e.Hi)
+	}
 	if (e.Censored || e.Optimistic) && !results.IsFailedLatency(m.Key, e.Center) {
 		return m.FormatBound(e.Center)
 	}
@@ -82,11 +86,11 @@ func Metric(metric string, e stats.Estimate) string {
 }
 
 // Range formats the bounds of an estimate, without repeating their unit: "6–9 ms". It returns
-// "" if there is no interval, or if its ends print alike.
+// "" if there is no interval, if its ends print alike, or if [Estimate] has already given them.
 func Range(e stats.Estimate, format func(float64) string) string {
 	lo := format(e.Lo)
 	hi := format(e.Hi)
-	if e.Hi <= e.Lo || lo == hi {
+	if e.Hi <= e.Lo || lo == hi || e.Scattered {
 		return ""
 	}
 	if number, unit, _ := strings.Cut(lo, " "); unit != "" && strings.HasSuffix(hi, " "+unit) {
@@ -95,13 +99,18 @@ func Range(e stats.Estimate, format func(float64) string) string {
 	return lo + "–" + hi
 }
 
-// Delta formats the center of a ratio: "-86%" or "2.3x".
-func Delta(ratio stats.Estimate) string { return humanize.Delta(ratio.Center) }
+// Delta formats the center of a ratio: "-86%", "2.3x", or "lower" if only its direction is known.
+func Delta(ratio stats.Estimate) string {
+	if ratio.DirectionOnly {
+		return ratio.Direction()
+	}
+	return humanize.Delta(ratio.Center)
+}
 
 // DeltaBounds formats the interval of a ratio in the notation of its center: "[-88%, -85%]"
 // or "[2.0x, 2.6x]". It returns "" if there is no interval, or if its ends print alike.
 func DeltaBounds(ratio stats.Estimate) string {
-	if !ratio.HasInterval() {
+	if !ratio.HasInterval() || ratio.DirectionOnly {
 		return ""
 	}
 	return humanize.DeltaBounds(ratio.Center, ratio.Lo, ratio.Hi)
@@ -127,7 +136,7 @@ func IntervalHeading(estimates []stats.Estimate) string {
 	for _, e := range estimates {
 		switch {
 		case !e.HasInterval():
-		case e.Confidence < stats.Confidence:
+		case e.Confidence < stats.Confidence, e.Scattered:
 			hasMinMax = true
 		default:
 			hasCI = true

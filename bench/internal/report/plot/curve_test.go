@@ -77,7 +77,7 @@ func TestCurveOverTheLoad(t *testing.T) {
 		return reporttest.Unwrap(reporttest.RenderText(t, reporttest.NewReport(b.Run)))
 	}
 	sweep := []string{"op=put clients=1", "op=put clients=4", "op=put clients=16"}
-	assert.Contains(t, loadReport(sweep...), "By clients with op=put clients ops/s 95% CI p99 leader CPU memory 1 ")
+	assert.Contains(t, loadReport(sweep...), "By clients with op=put clients ops/s min–max p99 leader CPU memory 1 ")
 	assert.Regexp(t, `put 1 .* put 4 .* get 1 `, loadReport(append(sweep, "op=get clients=1")...))
 }
 
@@ -156,13 +156,15 @@ func TestThroughputOfASaturatedSimulatedCPUIsAtMost(t *testing.T) {
 	r := withCPU(results.ResourceNodeCPU, 0.99)
 	for format, output := range reporttest.RenderBoth(t, r) {
 		assert.Regexp(t, `at most 2\d\d`, output, format)
-		assert.Regexp(t, adviceOfCurveReport, output, format)
+		assert.Contains(t, output, "Use chunk-size=1MiB or 256KiB.", format)
 	}
 	assert.Contains(t, reporttest.RenderJSON(t, r), `"optimistic"`)
 	assert.Equal(t, "ops/s, MB/s", reporttest.ReadCSV(t, r.Run)[0]["at most"])
 
 	for _, exact := range []*report.Report{withCPU(results.ResourceNodeCPU, 0.5), withCPU(results.ResourceCPU, 0.99)} {
 		assert.NotContains(t, reporttest.RenderText(t, exact), "at most")
-		assert.Equal(t, exact.Answer.Results, r.Answer.Results)
+		for _, row := range exact.Answer.Results[0].Rows {
+			assert.Equal(t, row.Advice, r.Answer.Row(row.Variant).Advice)
+		}
 	}
 }

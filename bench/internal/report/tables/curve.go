@@ -2,7 +2,6 @@ package tables
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 
 	"raftlab/bench/internal/analysis/answer"
@@ -58,7 +57,10 @@ func curveTable(r *report.Report, c *answer.Curve) doc.Table {
 	baseline := curveBaseline(r, c)
 	heading := phrase.BandHeading(c, primary.Key)
 	if baseline != "" {
-		heading = deltaHeading
+		heading = deltaColumn(r).Name
+		if hasIntervals(*r.ResultOf(baseline)) {
+			heading = deltaHeading
+		}
 	}
 	t := doc.Table{
 		Title:   report.CurveTitle(r, c),
@@ -72,9 +74,8 @@ func curveTable(r *report.Report, c *answer.Curve) doc.Table {
 	}
 
 	for _, p := range c.Points {
-		// The cells show the curve's estimates, and are formatted like those of the variant.
 		v := *r.Variant(p.Variant)
-		v.Metrics = maps.Clone(p.Metrics)
+		v.Metrics = p.Metrics // a variant that did not work has none
 
 		value := primary.cell(&v)
 		interval := value.Range

@@ -216,7 +216,7 @@ func (g *variantGroup) addDotPlot(c *column) {
 			row.Plotted = e // a failure has no position
 		}
 		estimates = append(estimates, row.Plotted)
-		if row.IsBaseline {
+		if row.IsBaseline && !row.Plotted.Scattered {
 			baseline = row.Plotted.Center
 		}
 	}

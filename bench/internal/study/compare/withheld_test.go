@@ -1,17 +1,26 @@
 package compare_test
 
 import (
+	"regexp"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/analysis/answer"
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/diff"
 	"raftlab/bench/internal/report/page"
+	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study/gate"
 	"raftlab/bench/internal/testsupport/reporttest"
 	"raftlab/bench/internal/testsupport/runtest"
 )
+
+var markup = regexp.MustCompile(`(?s)<style>.*</style>|<[^>]*>`)
 
 // outputsOf renders a run in every format, each on one line.
 func outputsOf(t *testing.T, run *results.Run) map[string]string {
@@ -29,7 +38,7 @@ func outputsOf(t *testing.T, run *results.Run) map[string]string {
 	return map[string]string{
 		"terminal": reporttest.Unwrap(reporttest.RenderText(t, r)),
 		"Markdown": reporttest.Unwrap(reporttest.Render(t, digest.WriteMarkdown)),
-		"page":     reporttest.Unwrap(reporttest.VisibleText(reporttest.RenderHTML(t, r))),
+		"page":     reporttest.Unwrap(markup.ReplaceAllString(reporttest.RenderHTML(t, r), " ")),
 		"JSON":     reporttest.Unwrap(reporttest.RenderJSON(t, r)),
 		"CSV":      row,
 	}
@@ -97,4 +106,85 @@ func TestClosedLoopHasNoPercentilesAfterADowntime(t *testing.T) {
 			}
 		}
 	}
+}
+
+// withThroughputs returns a curve of three points, of which the second has the given trials in MB/s.
+func withThroughputs(topology string, mbPerS ...float64) *results.Run {
+	steady := slices.Repeat([]float64{500}, len(mbPerS))
+	run := runtest.Comparison(runtest.Throughputs{"tick=1ms": steady, "tick=2ms": mbPerS, "tick=4ms": steady})
+	for i := range run.Variants {
+		run.Variants[i].Config = map[string]string{"topology": topology}
+	}
+	runtest.EditTrials(run, "", func(t *results.Trial) { t.BytesPerS = 1e6 * t.OpsPerS })
+	return runtest.WithMetric(results.MetricBytesPerSecond, run)
+}
+
+func TestScatteredThroughputHasNoMean(t *testing.T) {
+	for _, trials := range [][]float64{{66, 374, 379}, {66, 374, 379, 66, 374, 379}} {
+		run := withThroughputs("multi-process", trials...)
+		for format, output := range outputsOf(t, run) {
+			assert.NotRegexp(t, `\b21[01]\b|\b210\d{6}\b`, output, "%s has the mean of %v", format, trials)
+			assert.Regexp(t, `66(\.0)?(–| to )379|"lo": 66000000, "hi": 379000000`, output, "%s, %v", format, trials)
+		}
+		other := reporttest.NewReport(withThroughputs("multi-process", 500, 500, 500))
+		assert.NotRegexp(t, `\b211\b|-58%`, compareRuns(t, other, reporttest.NewReport(run)))
+	}
+	assert.NotContains(t, outputsOf(t, withThroughputs("multi-process", 66, 374, 379))["terminal"], "-58%")
+
+	simulated := reporttest.NewReport(withThroughputs("simulated", 66, 374, 379))
+	assert.Regexp(t, `211 .*-58%`, reporttest.RenderText(t, simulated), "its trials differ only by chance")
+}
+
+func TestCurveHasTheRangeOfFewTrials(t *testing.T) {
+	curve := reporttest.NewReport(withThroughputs("multi-process", 200, 374, 379)).Summary.Curves[0]
+	e := curve.Points[1].Metrics[results.MetricBytesPerSecond]
+	assert.Equal(t, []float64{200e6, 379e6}, []float64{e.Lo, e.Hi})
+	assert.Equal(t, "min–max", phrase.BandHeading(&curve, results.MetricBytesPerSecond))
+}
+
+// compareRuns returns the output of "raftbench compare", without verdicts.
+func compareRuns(t *testing.T, a, b *report.Report) string {
+	t.Helper()
+	noVerdict := func([2]*results.Run, [2]string, int) answer.Comparison {
+		return answer.Comparison{Metric: results.MetricThroughput}
+	}
+	d, err := diff.Digest(diff.Side{Reports: []*report.Report{a}}, diff.Side{Reports: []*report.Report{b}}, noVerdict)
+	require.NoError(t, err)
+	return reporttest.Render(t, d.WriteText)
+}
+
+// limitedByCPU returns a simulated comparison in which the CPU limits the baseline and a variant.
+func limitedByCPU(baseline, variant []float64) *results.Run {
+	run := runtest.Comparison(runtest.Throughputs{"a=x": baseline, "a=y": variant})
+	for i := range run.Variants {
+		run.Variants[i].Config = map[string]string{"topology": "simulated", "cores": "2"}
+	}
+	return runtest.EditTrials(run, "", func(t *results.Trial) {
+		t.Utilization = results.Utilizations{{Resource: results.Resource{Kind: results.ResourceNodeCPU, Node: 1}, Busy: 1}}
+	})
+}
+
+func TestRatioOfUpperBoundsHasOnlyADirection(t *testing.T) {
+	const size = `\d%|\d\.\dx|\[[-+]|change[^=]*\(%\)=`
+	for _, tt := range []struct {
+		variant []float64
+		want    string
+	}{
+		{variant: runtest.Scaled(0.72, runtest.Quiet), want: "Keep a=x. Its throughput is higher than with y."},
+		{variant: runtest.Scaled(3, runtest.Quiet), want: "Use a=y. Its throughput is higher than with x."},
+		{variant: runtest.MayGain, want: "throughput may be lower or higher than with x."},
+		{variant: runtest.Scaled(0.72, runtest.Quiet)[:1], want: "throughput is lower than with x (one trial)."},
+	} {
+		outputs := outputsOf(t, limitedByCPU(runtest.Quiet[:len(tt.variant)], tt.variant))
+		assert.Contains(t, outputs["terminal"], tt.want)
+		assert.Regexp(t, `"metric": "ops/s", "ratio": \{ "direction": "(lower|higher|unknown)", "n": \d \}`, outputs["JSON"])
+		for format, output := range outputs {
+			output, _, _ = strings.Cut(output, "Glossary")
+			assert.NotRegexp(t, size, strings.NewReplacer("95% CI", "", "100%", "").Replace(output), format)
+		}
+	}
+
+	a := reporttest.NewReport(limitedByCPU(runtest.Quiet, runtest.Quiet))
+	b := reporttest.NewReport(limitedByCPU(runtest.Quiet, runtest.Scaled(0.72, runtest.Quiet)))
+	assert.Regexp(t, `at most 1k +at most 720 +lower`, compareRuns(t, a, b))
 }

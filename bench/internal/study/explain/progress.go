@@ -7,6 +7,7 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 	"raftlab/internal/humanize"
@@ -91,9 +92,9 @@ func describeSpeedups(primary, secondary analysis.Speedup) string {
 
 // formatChange returns a metric with the change of its value: "p99 latency -72%".
 func formatChange(s analysis.Speedup) string {
-	ratio := s.Factor
+	ratio := stats.Estimate{Center: s.Factor, DirectionOnly: s.DirectionOnly}
 	if results.Direction(s.Metric) != stats.HigherIsBetter {
-		ratio = 1 / ratio
+		ratio.Center = 1 / s.Factor
 	}
-	return results.MetricByKey(s.Metric).Quantity + " " + humanize.Delta(ratio)
+	return results.MetricByKey(s.Metric).Quantity + " " + phrase.Delta(ratio)
 }

@@ -80,11 +80,13 @@ func (c *canvas) addLine(s *Series, x, y ruler) {
 		default:
 			line.WriteString("L" + vertex)
 		}
-		if p.Y.Hi > p.Y.Lo {
+		if p.Y.Hi > p.Y.Lo || p.Y.Scattered {
 			errorBar := fmt.Sprintf("M%s %sV%s", x.coordinate(p.X), y.coordinate(p.Y.Hi), y.coordinate(p.Y.Lo))
 			c.Paths = append(c.Paths, path{Class: "whisker " + string(s.Style), D: errorBar})
 		}
-		if p.Tooltip != "" {
+		if p.Y.Scattered { // the error bar is all that is known
+			c.Paths[len(c.Paths)-1].Title = p.Tooltip
+		} else if p.Tooltip != "" {
 			m := newMarker(s.Style, p.Hollow, x.pixel(p.X), y.pixel(p.Y.Center))
 			m.Title = p.Tooltip
 			c.Markers = append(c.Markers, m)

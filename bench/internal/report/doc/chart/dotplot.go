@@ -59,7 +59,10 @@ func (p *DotPlot) DotHTML(e stats.Estimate) template.HTML {
 	if e.Center == 0 {
 		return ""
 	}
-	dot := struct{ At, Lo, Hi, Baseline string }{At: p.x.coordinate(e.Center)}
+	var dot struct{ At, Lo, Hi, Baseline string }
+	if !e.Scattered {
+		dot.At = p.x.coordinate(e.Center)
+	}
 	if e.Hi > e.Lo {
 		dot.Lo = p.x.coordinate(e.Lo)
 		dot.Hi = p.x.coordinate(e.Hi)
