@@ -61,6 +61,7 @@ func TestManifest(t *testing.T) {
 			assert.NoError(t, cfg.Effective().Validate())
 		}
 	}
+	assert.Contains(t, string(text), "mountPath: /tmp}", "raftkv load needs it, and the root is read-only")
 	assert.Equal(t, "Service PodDisruptionBudget StatefulSet", strings.Join(kinds, " "))
 }
 
