@@ -91,6 +91,8 @@ func wrapCommands(cmd *cobra.Command, exitCode func(error) int) {
 	for _, sub := range cmd.Commands() {
 		wrapCommands(sub, exitCode)
 	}
+	cmd.Flags().VisitAll(widenDuration)
+	cmd.PersistentFlags().VisitAll(widenDuration)
 	if cmd.HasSubCommands() {
 		cmd.Args = cobra.ArbitraryArgs
 		cmd.RunE = runGroup
@@ -120,6 +122,23 @@ func wrapCommands(cmd *cobra.Command, exitCode func(error) int) {
 		}
 		return &ExitError{Code: exitCode(err), Err: err}
 	}
+}
+
+// widenDuration makes a flag of pflag's own duration type accept what a setting does.
+func widenDuration(flag *pflag.Flag) {
+	if flag.Value.Type() == "duration" {
+		flag.Value = durationValue{flag.Value}
+	}
+}
+
+type durationValue struct{ pflag.Value }
+
+func (v durationValue) Set(text string) error {
+	d, err := setting.ParseDuration(text)
+	if err != nil {
+		return err
+	}
+	return v.Value.Set(d.String())
 }
 
 // checkCommand returns an error if cmd has subcommands, and yet the arguments after it name none.

@@ -5,11 +5,14 @@ import (
 	"fmt"
 	"math"
 	"reflect"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 )
+
+var commaInNumber = regexp.MustCompile(`\d,\d`)
 
 // Set parses value and stores it in the setting's field. It checks the syntax and, for a string,
 // the allowed values, but not the limits; use [Setting.Validate] for those.
@@ -19,6 +22,9 @@ func (s Setting) Set(value string) error {
 	problem, err := s.parse(value)
 	if err == nil {
 		return nil
+	}
+	if commaInNumber.MatchString(value) {
+		problem += "; a number has no comma, as in 1024 or 0.5"
 	}
 	return Errorf(s.Name, strconv.Quote(value), "%s", problem)
 }
@@ -34,7 +40,7 @@ func (s Setting) parse(value string) (problem string, err error) {
 		*field, err = ParseRate(value)
 		return "is not a rate in bytes, such as 200MB/s or 1GiB/s, or in bits, such as 10Gbit/s or 10Gbps", err
 	case *time.Duration:
-		*field, err = time.ParseDuration(value)
+		*field, err = ParseDuration(value)
 		return "is not a duration such as 5ms or 1s", err
 	case *Probability:
 		p, err := ParseFraction(value)
@@ -59,7 +65,7 @@ func (s Setting) parseBasic(value string) (problem string, err error) {
 	case field.CanInt():
 		n, err := strconv.ParseInt(expandSuffix(value), 10, field.Type().Bits())
 		field.SetInt(n)
-		if _, durationErr := time.ParseDuration(value); durationErr == nil {
+		if _, durationErr := ParseDuration(value); durationErr == nil {
 			// The user has probably taken a count, such as a number of ticks, for a duration.
 			return "must be an integer without a unit: " + s.Usage, err
 		}

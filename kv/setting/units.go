@@ -6,13 +6,13 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"unicode"
 )
 
 // Size is a number of bytes. See [ParseSize] for its syntax.
 type Size int64
 
-// Rate is a number of bytes per second, where 0 means unlimited. It is written like a [Size] with
-// an optional "/s", as in 200MB/s, or in bits, as in 10Gbit/s or 10Gbps.
+// Rate is a number of bytes per second, where 0 means unlimited. See [ParseRate] for its syntax.
 type Rate int64
 
 // Probability is a number from 0 (never) to 1 (always). See [ParseFraction] for its syntax.
@@ -30,8 +30,7 @@ func ParseFraction(s string) (float64, error) {
 	return parseFinite(strconv.FormatFloat(x, 'f', -1, 64) + "e-2")
 }
 
-// sizeUnits is in the order in which Size.String prefers them. "B" must be last, because it is a
-// suffix of the others.
+// sizeUnits is in the order in which Size.String prefers them.
 var sizeUnits = []struct {
 	suffix string
 	bytes  int64
@@ -42,30 +41,30 @@ var sizeUnits = []struct {
 	{suffix: "GB", bytes: 1e9},
 	{suffix: "MB", bytes: 1e6},
 	{suffix: "KB", bytes: 1e3},
-	{suffix: "kB", bytes: 1e3},
 	{suffix: "B", bytes: 1},
 }
 
-// ParseSize parses a decimal number with an optional unit, such as 512, 64KiB, 1.5MiB or 200MB. The
-// units are B, the binary units KiB, MiB and GiB, and the decimal units kB (or KB), MB and GB. A
-// fraction of a byte is rounded down.
+// sizeSpellings maps the units of sizes, in lower case, to their bytes. A lone k, M or G is left out on purpose: it is
+// binary for dd and fio, but decimal for Kubernetes.
+var sizeSpellings = map[string]float64{
+	"": 1, "b": 1, "byte": 1, "bytes": 1,
+	"kb": 1e3, "mb": 1e6, "gb": 1e9,
+	"kib": 1 << 10, "mib": 1 << 20, "gib": 1 << 30,
+	"ki": 1 << 10, "mi": 1 << 20, "gi": 1 << 30,
+}
+
+// ParseSize parses a decimal number with an optional unit, such as 512, 64KiB, 1.5 MiB, 4Mi or 200mb. The
+// units are B, the binary units KiB, MiB and GiB (or Ki, Mi and Gi), and the decimal units kB, MB and GB, in
+// upper or lower case. A fraction of a byte is rounded down.
 //
 // ParseSize returns an error if the size is malformed, negative or larger than 2^62 bytes.
 func ParseSize(s string) (Size, error) {
-	number := s
-	multiplier := int64(1)
-	for _, unit := range sizeUnits {
-		if rest, ok := strings.CutSuffix(s, unit.suffix); ok {
-			number = strings.TrimSpace(rest)
-			multiplier = unit.bytes
-			break
-		}
-	}
-
-	x, err := strconv.ParseFloat(number, 64)
-	bytes := x * float64(multiplier)
+	number := strings.TrimRightFunc(s, unicode.IsLetter)
+	multiplier, isUnit := sizeSpellings[strings.ToLower(s[len(number):])]
+	x, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
+	bytes := x * multiplier
 	inRange := bytes >= 0 && bytes <= math.MaxInt64/2 // false for NaN
-	if err != nil || !inRange {
+	if err != nil || !isUnit || !inRange {
 		return 0, fmt.Errorf("%q is not a size such as 512, 64KiB or 4MiB", s)
 	}
 	return Size(bytes), nil
@@ -83,16 +82,23 @@ func (s Size) String() string {
 	return strconv.FormatInt(n, 10)
 }
 
-// bitRatePattern matches a number, a decimal prefix and a unit of bits per second. Gb/s and GBps are
+// These patterns match a number with the prefix of its unit, and then bits or bytes per second. Gb/s and GBps are
 // left out on purpose: a slip of the shift key would change them by a factor of eight.
-var bitRatePattern = regexp.MustCompile(`^(.*[\d.] *[kKMG]?)(?:bit/s|bit|bps)$`)
+var (
+	bitRatePattern  = regexp.MustCompile(`^(.*[\d.] *(?i:[kmg]i?)?)(?:(?i:bits?(?:/s|/sec)?)|bps)$`)
+	byteRatePattern = regexp.MustCompile(`^(.*[\d.B]) *(?:/s|/sec)?$`)
+)
 
-// ParseRate parses a size that is optionally followed by "/s", or a number of bits per second.
+// ParseRate parses a rate in bytes, such as 200MB/s or 1GiB, or in bits, such as 10Gbit/s, 1gbps or 941 Mbits/sec.
+// It returns an error for a unit that may mean either, as that of 100mb/s does.
 func ParseRate(s string) (Rate, error) {
-	size, err := ParseSize(strings.TrimSuffix(s, "/s"))
+	var size Size
+	err := strconv.ErrSyntax
 	if match := bitRatePattern.FindStringSubmatch(s); match != nil {
 		size, err = ParseSize(match[1] + "B")
 		size /= 8
+	} else if match := byteRatePattern.FindStringSubmatch(s); match != nil {
+		size, err = ParseSize(match[1])
 	}
 	if size == 0 && strings.ContainsAny(s, "123456789") {
 		return 0, strconv.ErrRange // it must not become unlimited
@@ -139,7 +145,10 @@ func IsInBits(value string) bool { return bitRatePattern.MatchString(value) }
 // InBytes converts a rate in bits per second to the form of [Rate.String], and returns any other value
 // unchanged. Equal rates are then equal strings.
 func InBytes(value string) string {
-	if rate, err := ParseRate(value); err == nil && IsInBits(value) {
+	if !IsInBits(value) {
+		return value
+	}
+	if rate, err := ParseRate(value); err == nil {
 		return rate.String()
 	}
 	return value

@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"raftlab/kv/setting"
 )
 
 // Script is the schedule of faults and other events during a measurement window, ordered by time. Its
@@ -94,7 +96,7 @@ func Parse(text string) (Script, error) {
 
 // parseStep matches a step against the syntax of its action, word by word.
 func parseStep(text string) (Step, error) {
-	words := strings.Fields(text)
+	words := splitWords(text)
 	var action Action
 	if len(words) > 0 {
 		action = Action(words[0])
@@ -134,6 +136,21 @@ func parseStep(text string) (Step, error) {
 	return step, nil
 }
 
+// splitWords splits a step at its spaces, but makes one word of a duration such as "10 ms".
+func splitWords(text string) []string {
+	var words []string
+	for word := range strings.FieldsSeq(text) {
+		if last := len(words) - 1; last >= 0 {
+			if _, err := setting.ParseDuration(words[last] + " " + word); err == nil {
+				words[last] += word
+				continue
+			}
+		}
+		words = append(words, word)
+	}
+	return words
+}
+
 // setNode parses the node that follows the action or the keyword "from".
 func (s *Step) setNode(keyword, word string) error {
 	id, err := strconv.Atoi(word)
@@ -157,7 +174,7 @@ func (s *Step) setNode(keyword, word string) error {
 
 // setTime parses the duration that follows the keyword "at", "by" or "for". Only "at" allows 0.
 func (s *Step) setTime(keyword, word string) error {
-	d, err := time.ParseDuration(word)
+	d, err := setting.ParseDuration(word)
 	inRange := d > 0 || d == 0 && keyword == "at"
 	if err != nil || !inRange {
 		return fmt.Errorf("has an invalid duration %q after %q; expected a value such as 500ms or 2s", word, keyword)

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"raftlab/bench/internal/results/param"
 	"raftlab/internal/humanize"
@@ -93,7 +92,7 @@ func (o Option) Parse(text string) (string, error) {
 }
 
 func isTime(text string) bool {
-	_, err := time.ParseDuration(text)
+	_, err := setting.ParseDuration(text)
 	return err == nil
 }
 

@@ -5,7 +5,6 @@ import (
 	"math"
 	"strconv"
 	"strings"
-	"time"
 
 	"raftlab/internal/humanize"
 	"raftlab/kv/setting"
@@ -41,13 +40,16 @@ func (f Field) values() map[string]string { return map[string]string{f.Name: f.V
 // Number returns the position of the value on an axis, with sizes in bytes and durations in seconds. ok is
 // false if the value has no order, as a strategy or a mix of sizes has none.
 func (f Field) Number() (x float64, ok bool) {
-	if d, err := time.ParseDuration(f.Value); err == nil {
+	if d, err := setting.ParseDuration(f.Value); err == nil {
 		return d.Seconds(), d >= 0
 	}
 	if x, err := strconv.ParseFloat(f.Value, 64); err == nil { // a size has no fractions
 		return x, x >= 0 && !math.IsInf(x, 0)
 	}
-	bytes, err := setting.ParseRate(f.Value) // it also accepts sizes
+	if bytes, err := setting.ParseSize(f.Value); err == nil {
+		return float64(bytes), true
+	}
+	bytes, err := setting.ParseRate(f.Value)
 	return float64(bytes), err == nil
 }
 
