@@ -3,6 +3,7 @@
 package textfile
 
 import (
+	"fmt"
 	"io"
 	"os"
 
@@ -16,12 +17,21 @@ func NewReader(r io.Reader) io.Reader {
 	return transform.NewReader(r, unicode.BOMOverride(transform.Nop))
 }
 
-// ReadFile is like [os.ReadFile], but decodes the file as [NewReader] does.
+// MaxSize is the size in bytes of the largest file that [ReadFile] accepts. No settings need more.
+const MaxSize = 1 << 20
+
+// ReadFile is like [os.ReadFile], but decodes the file as [NewReader] does. It fails as soon as it has
+// read more than [MaxSize] bytes, so the file may be endless.
 func ReadFile(path string) ([]byte, error) {
 	file, err := os.Open(path) //nolint:gosec // the user chooses the file
 	if err != nil {
 		return nil, err
 	}
 	defer file.Close()
-	return io.ReadAll(NewReader(file))
+	limited := &io.LimitedReader{R: file, N: MaxSize + 1}
+	text, err := io.ReadAll(NewReader(limited))
+	if limited.N == 0 {
+		return nil, fmt.Errorf("%s exceeds the maximum size of %d MiB; check that it is the right file", path, MaxSize>>20)
+	}
+	return text, err
 }

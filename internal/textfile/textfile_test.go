@@ -3,6 +3,7 @@ package textfile
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -24,5 +25,18 @@ func TestReadFile(t *testing.T) {
 				t.Errorf("ReadFile() = %q, %v, want %q", got, err, test.want)
 			}
 		})
+	}
+}
+
+func TestReadFileHasALimit(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "file")
+	if err := os.WriteFile(path, make([]byte, MaxSize), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := ReadFile(path); err != nil || len(got) != MaxSize {
+		t.Errorf("ReadFile() = %d bytes, %v, want %d", len(got), err, MaxSize)
+	}
+	if _, err := ReadFile("/dev/zero"); err == nil || !strings.Contains(err.Error(), "maximum size of 1 MiB") {
+		t.Errorf("ReadFile(/dev/zero) = %v, want an error that names the limit", err)
 	}
 }

@@ -51,6 +51,8 @@ var defaults = map[string]string{
 	"scanlengthdistribution": "uniform",
 }
 
+var knownNames = slices.Sorted(maps.Keys(defaults))
+
 // property is one line of a property file.
 type property struct {
 	name  string
@@ -67,9 +69,11 @@ type properties struct {
 	byName map[string]property
 	// others names the properties that are not in defaults. They concern a binding, YCSB's output or a
 	// distribution that is rejected anyway. Their values may be passwords.
-	others   []string
+	others   map[string]bool
 	problems map[string]string // at most one per property
 }
+
+var lineEnd = regexp.MustCompile(`\r\n?|\n`)
 
 // continuation matches the end of a line that the next one continues.
 var continuation = regexp.MustCompile(`(^|[^\\])(\\\\)*\\$`)
@@ -77,18 +81,21 @@ var continuation = regexp.MustCompile(`(^|[^\\])(\\\\)*\\$`)
 // parseProperties parses the format of java.util.Properties, without escapes, which no supported
 // value needs. As in Java, the last of several lines with the same name counts.
 func parseProperties(text string) *properties {
-	p := &properties{byName: map[string]property{}, problems: map[string]string{}}
-	lines := strings.Split(strings.TrimPrefix(text, "\ufeff"), "\n")
+	p := &properties{byName: map[string]property{}, others: map[string]bool{}, problems: map[string]string{}}
+	lines := lineEnd.Split(text, -1)
 	for i := 0; i < len(lines); i++ {
 		line := strings.TrimSpace(lines[i])
 		if line == "" || line[0] == '#' || line[0] == '!' {
 			continue
 		}
 		prop := property{line: i + 1}
-		for continuation.MatchString(strings.TrimSpace(lines[i])) && i+1 < len(lines) {
+		var start strings.Builder
+		for continuation.MatchString(line) && i+1 < len(lines) {
+			start.WriteString(line[:len(line)-1])
 			i++
-			line = line[:len(line)-1] + strings.TrimSpace(lines[i])
+			line = strings.TrimSpace(lines[i])
 		}
+		line = start.String() + line
 		prop.name = line
 		if end := strings.IndexAny(line, "=: \t"); end >= 0 {
 			prop.name = line[:end]
@@ -113,7 +120,7 @@ func (p *properties) add(prop property) {
 		maxTypos      = 2
 		minNameLength = 8 // of a known name that is not within maxTypos of unrelated ones
 	)
-	for _, known := range slices.Sorted(maps.Keys(defaults)) {
+	for _, known := range knownNames {
 		// The names with a dot resemble the unrelated properties of bindings, such as batchsize.
 		isDistinct := len(known) >= minNameLength && !strings.Contains(known, ".")
 		if isDistinct && len(prop.name) <= len(known)+maxTypos &&
@@ -129,9 +136,7 @@ func (p *properties) add(prop property) {
 		p.reject(prop.name, "is not supported, because raftbench has no such operation; remove it")
 		return
 	}
-	if name := fmt.Sprintf("%.60s", prop.name); !slices.Contains(p.others, name) {
-		p.others = append(p.others, name)
-	}
+	p.others[fmt.Sprintf("%.60s", prop.name)] = true
 }
 
 // err returns all problems in the order of their lines, or nil.

@@ -2,6 +2,8 @@ package ycsb
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -66,7 +68,8 @@ func (t *translation) addWarnings() {
 		t.Warnings.Add(warning.WorkloadFields.New("property", t.origin("writeallfields")))
 	}
 	if len(t.others) > 0 {
-		t.Warnings.Add(warning.WorkloadIgnored.New("properties", strings.Join(t.others, ", ")))
+		names := slices.Sorted(maps.Keys(t.others))
+		t.Warnings.Add(warning.WorkloadIgnored.New("properties", strings.Join(names, ", ")))
 	}
 }
 

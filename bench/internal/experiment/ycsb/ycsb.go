@@ -8,14 +8,13 @@ package ycsb
 import (
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 
 	"raftlab/bench/internal/results/warning"
+	"raftlab/internal/textfile"
 )
 
 // Workload is a YCSB workload in terms of raftbench.
@@ -53,9 +52,6 @@ var coreWorkloads = map[string][]string{
 
 const coreRecords = "recordcount=1000"
 
-// maxFileSize is far more than any property file needs.
-const maxFileSize = 1 << 20
-
 // Names returns the names of the built-in workloads in alphabetical order.
 func Names() []string { return slices.Sorted(maps.Keys(coreWorkloads)) }
 
@@ -66,21 +62,13 @@ func Load(name string) (*Workload, error) {
 		return Parse(coreRecords + "\n" + strings.Join(lines, "\n"))
 	}
 
-	file, err := os.Open(name) //nolint:gosec // the user chooses the file
+	text, err := textfile.ReadFile(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("there is no such property file, and the built-in workloads are %s",
 			strings.Join(Names(), ", "))
 	}
 	if err != nil {
 		return nil, err
-	}
-	defer func() { _ = file.Close() }()
-	text, err := io.ReadAll(io.LimitReader(file, maxFileSize+1))
-	if err != nil {
-		return nil, err
-	}
-	if len(text) > maxFileSize {
-		return nil, fmt.Errorf("the file exceeds %d bytes, so it is not a property file", maxFileSize)
 	}
 	return Parse(string(text))
 }

@@ -143,7 +143,7 @@ func TestPropertiesWithoutEffect(t *testing.T) {
 		"line 10: maxexecutiontime=60 has no effect, because a trial lasts for --duration",
 		"line 9: writeallfields=false has no effect, because a put writes the whole record",
 		"these properties are ignored: " +
-			"table, redis.password, hosts, measurementtype, hotspotdatafraction",
+			"hosts, hotspotdatafraction, measurementtype, redis.password, table",
 	}, w.Warnings.Strings())
 }
 
