@@ -113,7 +113,9 @@ func TestExplainReportsSimulationThatRunsOutOfMemory(t *testing.T) {
 	cmd := f.command()
 	cmd.SetContext(t.Context())
 	require.NoError(t, cmd.ParseFlags(strings.Fields("--explain --cores 0 --link-delay 1ms --value-size 1MiB --keys 50")))
-	p, err := f.prepare(cmd, "")
+	x, err := f.expandUntilCanceled(cmd, "")
+	require.NoError(t, err)
+	p, err := f.prepare(cmd, x)
 	require.NoError(t, err)
 	p.runner.Run.Environment.MemoryBytes = 200 << 20 // as if the estimate of what the nodes need had been too low
 	progress, err := p.createDir(newRunPath(t), io.Discard)

@@ -2,6 +2,7 @@ package raftbench
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -162,11 +163,15 @@ func (c *continuation) print(d doc.Document) error {
 func (f *runFlags) planOverview(cmd *cobra.Command) (parts []plannedPart, plan []rundir.OverviewPart, err error) {
 	var firstErr error
 	for _, part := range overview.Parts {
-		p, err := f.prepare(cmd, part.Experiment)
+		var p *preparedRun
+		x, err := f.expandUntilCanceled(cmd, part.Experiment)
+		if err == nil {
+			p, err = f.prepare(cmd, x)
+		}
 		firstErr = cmp.Or(firstErr, err)
 		skipped := ""
 		switch lost, isLost := errors.AsType[*experiment.SubjectError](err); {
-		case err != nil && len(f.given.Settings) == 0 && len(f.presets) == 0:
+		case errors.Is(err, context.Canceled), err != nil && len(f.given.Settings) == 0 && len(f.presets) == 0:
 			return nil, nil, err
 		case isLost:
 			skipped = "for target=" + lost.Target + ", " + lost.Reason

@@ -159,7 +159,7 @@ func TestPresetErrors(t *testing.T) {
 		"# nothing":                "the preset is empty",
 		"--keys 5":                 `line 1: expected lines of the form "SETTING: VALUE"`,
 		"keys: 5\n---\nkeys: 6":    "found a second YAML document",
-		"keys: 5\nkeys: 6":         "line 2: keys=6 conflicts with keys=5",
+		"keys: 5\nkeys: 6":         `line 2: "keys" is already in line 1`,
 		"keys: 5\nlingr: 1ms":      `line 2: unknown setting "lingr" (did you mean linger?)`,
 		"duration: 3s":             `line 1: "duration" describes the measurement`,
 		"keys: many":               `line 1: keys="many" is not an integer`,
@@ -173,7 +173,7 @@ func TestPresetErrors(t *testing.T) {
 		"real-target: {name: a}":   "line 1: real-target must have the form",
 		"real-target: {path: a}":   `line 1: real-target has the unknown key "path"`,
 		"recovery: [a]":            "line 1: recovery must be a sentence",
-		"recovery: a\nrecovery: b": "line 2: give recovery only once",
+		"recovery: a\nrecovery: b": `line 2: "recovery" is already in line 1`,
 		"fixed: {keys: 5}":         `line 1: "fixed" belongs in an experiment`,
 	} {
 		file := presetFile(t, source)

@@ -78,6 +78,23 @@ func TestOneLoadGivesOneReportHoweverItIsWritten(t *testing.T) {
 			{file: "fixed: {rate: 1.5M, clients: 1k, keys: 20k, op: scan, scan-length: 1k-2.5k}"},
 		},
 		"lists of numbers": {{flags: "--rate 500,10000"}, {flags: "--rate 0.5k,10k"}},
+		"units": {
+			{flags: "--value-size 4KiB --chunk-size 1MB --link-bandwidth 941Mbit/s --link-delay 10ms -d 2s"},
+			{flags: "--value-size 4Ki --chunk-size 1mb --link-bandwidth 0.941gbps --link-delay 10msec -d 2s"},
+			{file: "fixed: {value-size: 4 kib, chunk-size: 1 MB, link-bandwidth: 941 Mbits/sec, link-delay: 10 ms}\n" +
+				"measure: {duration: 2 s}"},
+		},
+		"units of options": {
+			{flags: "--preset etcd-raft --set MaxSizePerMsg=65536"},
+			{flags: "--preset etcd-raft --set MaxSizePerMsg=64Ki"},
+		},
+		"events": {
+			{file: "fixed: {events: slow 2 by 50ms at 0 for 1s; kill 1 at 1s500ms}"},
+			{file: "fixed: {events: slow 2 by 50 ms at 0 for 1 s; kill 1 at 1 s 500ms}"},
+		},
+		"empty documents": {
+			{file: "fixed: {keys: 5}"}, {file: "fixed: {keys: 5}\n---"}, {file: "fixed: {keys: 5}\n---\n# end\n"},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			want := spellings[0].meaning(t)

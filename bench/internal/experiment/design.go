@@ -45,12 +45,17 @@ func (m *Matrix) designFor(q design.Question) results.Design {
 // setDesign completes a matrix that has all its measured variants with its design and its A/A controls.
 func (m *Matrix) setDesign(q design.Question) {
 	m.Design = m.designFor(q)
-	for i := range m.Variants {
-		v := &m.Variants[i]
-		v.Baseline = v.Baseline && m.Design.GroupOf(v.ID).Baseline == v.ID // a group may match it twice
+	isBaseline := map[string]bool{}
+	for _, g := range m.Design.Groups {
+		isBaseline[g.Baseline] = true
+	}
+	byID := map[string]*Variant{}
+	for _, v := range m.Measured() {
+		v.Baseline = v.Baseline && isBaseline[v.ID] // a group may match it twice
+		byID[v.ID] = v
 	}
 	for _, c := range m.Design.Controls() {
-		control := *m.Variant(c.Original)
+		control := *byID[c.Original]
 		control.ID = c.Variant
 		control.Name += results.ControlSuffix
 		control.Role = results.RoleAA
@@ -80,9 +85,10 @@ func (m *Matrix) checkPairs() error {
 
 // MembersOf returns the [results.Group.Members] of a group of the design, in the order of the matrix.
 func (m *Matrix) MembersOf(g *results.Group) []*Variant {
+	ids := g.Members()
 	var members []*Variant
 	for i := range m.Variants {
-		if v := &m.Variants[i]; slices.Contains(g.Members(), v.ID) {
+		if v := &m.Variants[i]; slices.Contains(ids, v.ID) {
 			members = append(members, v)
 		}
 	}

@@ -1,7 +1,9 @@
 package experiment
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 
 	"raftlab/bench/internal/results"
 )
@@ -9,23 +11,35 @@ import (
 // checkGivenValues holds that each value which the user gave, with a flag or in a file, is measured as
 // it was given or listed as skipped. Otherwise it returns a *results.UsageError.
 func (m *Matrix) checkGivenValues(candidates []candidate) error {
+	byField := map[Field][]candidate{}
+	for _, c := range candidates {
+		for key, value := range slices.Concat(m.experiment.Fixed, c.fields).Map() {
+			if f := (Field{Key: key, Value: value}); m.IsExplicit(key) {
+				byField[f] = append(byField[f], c)
+			}
+		}
+	}
+	isChecked := map[string]bool{} // each alternative repeats the axes under "vary"
 	for _, axis := range m.experiment.givenValues() {
+		measuresAxis := func(c candidate) bool { return c.measures(axis.Key) }
 		// checkUnusedSettings has dealt with a setting of which no value has an effect.
-		if !slices.ContainsFunc(candidates, func(c candidate) bool { return c.measures(axis.Key) }) {
+		if isChecked[fmt.Sprint(axis)] || !slices.ContainsFunc(candidates, measuresAxis) {
 			continue
 		}
-		var earlier [][]string // the fingerprints of each value so far
+		isChecked[fmt.Sprint(axis)] = true
+		earlier := map[string]string{} // the values so far, by their fingerprints
 		for _, value := range axis.Values {
-			fingerprints, err := m.variantsWith(Field{Key: axis.Key, Value: value}, candidates)
+			f := Field{Key: axis.Key, Value: value}
+			fingerprints, err := m.variantsWith(f, byField[f])
 			if err != nil {
 				return err
 			}
-			twin := slices.IndexFunc(earlier, func(other []string) bool { return slices.Equal(other, fingerprints) })
-			if twin >= 0 && len(fingerprints) > 0 {
+			variants := strings.Join(fingerprints, "\n")
+			if twin, ok := earlier[variants]; ok && len(fingerprints) > 0 {
 				return results.Usagef("%s=%s is the same as %[1]s=%[3]s with these settings; remove one of them",
-					axis.Key, value, axis.Values[twin])
+					axis.Key, value, twin)
 			}
-			earlier = append(earlier, fingerprints)
+			earlier[variants] = value
 		}
 	}
 	return nil
@@ -46,11 +60,10 @@ func (e *Experiment) givenValues() []Axis {
 // measures reports whether the candidate is feasible, and a setting has an effect on it.
 func (c candidate) measures(key string) bool { return !c.isInfeasible() && c.settings.Uses(key) }
 
-// variantsWith returns the fingerprints of the variants that measure a value as it was given. If there
-// is none, the error says what became of the value, unless Matrix.Skipped does.
+// variantsWith returns the fingerprints of the variants that measure a value as it was given, among the
+// candidates that have it. If there is none, the error says what became of the value, unless
+// Matrix.Skipped does.
 func (m *Matrix) variantsWith(f Field, candidates []candidate) ([]string, error) {
-	hasOtherValue := func(c candidate) bool { return slices.Concat(m.experiment.Fixed, c.fields).Map()[f.Key] != f.Value }
-	candidates = slices.DeleteFunc(slices.Clone(candidates), hasOtherValue)
 	if len(candidates) == 0 {
 		return nil, results.Usagef(`%s=%s is never measured, because "vary" or "include" gives every variant `+
 			"another value; remove it", f.Key, f.Value)

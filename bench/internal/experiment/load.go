@@ -2,6 +2,7 @@ package experiment
 
 import (
 	"embed"
+	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -12,6 +13,7 @@ import (
 	"raftlab/bench/internal/results"
 	"raftlab/internal/cli"
 	"raftlab/internal/printable"
+	"raftlab/internal/textfile"
 )
 
 //go:embed experiments/*.yaml presets/*.yaml
@@ -54,15 +56,21 @@ func Load(name string, targets *driver.Registry) (*Experiment, error) {
 			name, cli.DidYouMean(name, names), strings.Join(names, ", "))
 	}
 
-	source, err := os.ReadFile(name) //nolint:gosec // the user chooses the file
+	if info, err := os.Stat(name); err == nil && info.Mode().Type() == fs.ModeNamedPipe {
+		return nil, results.Usagef("%s is a pipe, but an experiment is read several times; save it as a file", name)
+	}
+	source, err := textfile.ReadFile(name)
 	if err != nil {
 		return nil, &results.UsageError{Err: err}
 	}
-	if _, err := parsePreset(source, name, targets); err == nil {
-		return nil, results.Usagef("%s is a preset, not an experiment; apply it with --preset %s",
-			name, printable.ShellQuote(name))
+	e, err := Parse(source, name, targets)
+	if errors.Is(err, errUnknownKey) {
+		if _, err := parsePreset(source, name, targets); err == nil {
+			return nil, results.Usagef("%s is a preset, not an experiment; apply it with --preset %s",
+				name, printable.ShellQuote(name))
+		}
 	}
-	return Parse(source, name, targets)
+	return e, err
 }
 
 // Source validates an experiment or a preset, which is built in or a file, and returns its YAML text.
@@ -78,7 +86,7 @@ func Source(name string, targets *driver.Registry) ([]byte, error) {
 			name, cli.DidYouMean(name, slices.Concat(Names(), PresetNames())))
 	}
 
-	source, err := os.ReadFile(name) //nolint:gosec // the user chooses the file
+	source, err := textfile.ReadFile(name)
 	switch {
 	case err != nil:
 		err = &results.UsageError{Err: err}

@@ -46,7 +46,7 @@ func TestOverrideErrors(t *testing.T) {
 		{vary: "value-size=1,1B", want: "value-size=1 is listed twice"},
 		{vary: "tick=fast", want: `tick="fast" is not a duration such as 5ms or 1s`},
 		{vary: "server-bin=a,./a", want: "server-bin=a is listed twice"},
-		{vary: "server-bin=a,", want: "server-bin must not be empty"},
+		{vary: "server-bin=a,", want: "item 2 of server-bin=a, is empty"},
 	} {
 		t.Run(tt.set+tt.vary, func(t *testing.T) {
 			e, err := Parse([]byte(sampleYAML), "sample.yaml", targets)

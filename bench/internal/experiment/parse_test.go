@@ -9,6 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"go.yaml.in/yaml/v3"
 
 	"raftlab/bench/internal/results"
 )
@@ -63,7 +64,12 @@ func TestParseErrors(t *testing.T) {
 	for name, tt := range map[string]struct{ source, want string }{
 		"empty":          {source: "", want: "the experiment is empty"},
 		"only a comment": {source: "# nothing\n", want: "the experiment is empty"},
-		"not a mapping":  {source: "- a\n", want: "line 1: cannot unmarshal !!seq into experiment.document"},
+		"only a marker":  {source: "---\n", want: "the experiment is empty"},
+		"not a mapping":  {source: "- a\n", want: `line 1: expected lines of the form "KEY: VALUE"` + validKeys},
+		"unknown key in a merge": {
+			source: "<<: {name: x, split-on: op}\n",
+			want:   `line 1: unknown key "split-on"` + validKeys,
+		},
 		"syntax error": {
 			source: "name: x\nfixed: {clients: 1\n",
 			want:   "yaml: line 1: did not find expected ',' or '}'",
@@ -82,11 +88,11 @@ func TestParseErrors(t *testing.T) {
 		},
 		"duplicate key": {
 			source: "name: x\nquestion: a\nname: y\n",
-			want:   `line 3: mapping key "name" already defined at line 1`,
+			want:   `line 3: "name" is already in line 1; give each key only once`,
 		},
 		"duplicate setting": {
 			source: "name: x\nfixed:\n  clients: 1\n  clients: 2\n",
-			want:   `line 4: mapping key "clients" already defined at line 3`,
+			want:   `line 4: "clients" is already in line 3; give each key only once`,
 		},
 		"no name": {
 			source: "question: y\n",
@@ -182,10 +188,11 @@ func TestParseErrors(t *testing.T) {
 	}
 }
 
-// documentKeys is maintained by hand, so check that the decoder accepts each of its keys.
+// documentKeys is maintained by hand, so check that the decoder has a field for each of its keys.
 func TestDocumentKeysAreKnown(t *testing.T) {
-	source := strings.Join(documentKeys, ":\n") + ":\n"
-	assert.NoError(t, new(document).decode([]byte(source)))
+	decoder := yaml.NewDecoder(strings.NewReader(strings.Join(documentKeys, ":\n") + ":\n"))
+	decoder.KnownFields(true)
+	assert.NoError(t, decoder.Decode(new(document)))
 }
 
 func FuzzParse(f *testing.F) {

@@ -37,6 +37,16 @@ func (e *Experiment) MakePlain() error {
 // IsPlain reports whether the only variant is measured for its own sake, and compared with nothing.
 func (e *Experiment) IsPlain() bool { return e.Kind == results.RunLoad }
 
+// HasOneVariant reports whether the experiment expands to a single variant. Unlike [Expand], it stops at the second.
+func (e *Experiment) HasOneVariant() bool {
+	m := newMatrix(e)
+	candidates, err := m.candidates()
+	for i := 0; i < len(candidates) && len(m.Variants) < 2; i++ {
+		m.add(&candidates[i])
+	}
+	return err == nil && len(m.Variants) == 1
+}
+
 // Varies reports whether the experiment asks for several combinations of settings. They may still
 // expand to a single variant.
 func (e *Experiment) Varies() bool { return len(e.combinations()) > 1 }

@@ -1,10 +1,8 @@
 package experiment
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"slices"
 	"strings"
@@ -16,6 +14,7 @@ import (
 	"raftlab/bench/internal/results/request"
 	"raftlab/internal/cli"
 	"raftlab/internal/printable"
+	"raftlab/internal/textfile"
 	"raftlab/kv/setting"
 )
 
@@ -38,7 +37,7 @@ func readPreset(name string) ([]byte, error) {
 		return builtInFiles.ReadFile("presets/" + name + ".yaml")
 	}
 	// The form of a name does not tell a missing file from a typo, because a version has a dot too.
-	source, err := os.ReadFile(name) //nolint:gosec // the user chooses the file
+	source, err := textfile.ReadFile(name)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("preset %q is neither built in nor a file%s; the built-in presets are %s",
 			name, cli.DidYouMean(name, names), strings.Join(names, ", "))
@@ -61,20 +60,15 @@ func parsePreset(source []byte, name string, targets *driver.Registry) (results.
 
 func parsePresetLines(source []byte, targets *driver.Registry) (request.Preset, error) {
 	preset := request.Preset{Settings: map[string]string{}}
-	decoder := yaml.NewDecoder(bytes.NewReader(source))
-	var root yaml.Node
-	switch err := decoder.Decode(&root); {
-	case errors.Is(err, io.EOF):
-		return preset, errors.New("the preset is empty")
-	case err != nil:
+	root, err := parseYAML(source, "preset")
+	if err != nil {
 		return preset, err
-	case !errors.Is(decoder.Decode(new(yaml.Node)), io.EOF):
-		return preset, errors.New("found a second YAML document; use one file for each preset")
-	case root.Content[0].Kind != yaml.MappingNode:
-		return preset, fmt.Errorf(`line %d: expected lines of the form "SETTING: VALUE"`, root.Content[0].Line)
+	}
+	if root.Kind != yaml.MappingNode {
+		return preset, fmt.Errorf(`line %d: expected lines of the form "SETTING: VALUE"`, root.Line)
 	}
 
-	for pair := range slices.Chunk(root.Content[0].Content, 2) {
+	for pair := range slices.Chunk(root.Content, 2) {
 		if err := addToPreset(&preset, pair[0], pair[1], targets); err != nil {
 			return preset, err
 		}
@@ -84,19 +78,16 @@ func parsePresetLines(source []byte, targets *driver.Registry) (request.Preset, 
 
 // addToPreset adds one key of a file with its value. An error begins with its line.
 func addToPreset(p *request.Preset, key, n *yaml.Node, targets *driver.Registry) (err error) {
-	switch {
-	case key.Value == "options" && p.Options != nil, key.Value == "recovery" && p.Recovery != "",
-		key.Value == "real-target" && p.RealTarget != nil:
-		return fmt.Errorf("line %d: give %s only once", key.Line, key.Value)
-	case key.Value == "options":
+	switch key.Value {
+	case "options":
 		p.Options, err = parseOptions(n, targets)
 		return err
-	case key.Value == "real-target":
+	case "real-target":
 		if p.RealTarget, err = parseRealTarget(n); err != nil {
 			return fmt.Errorf("line %d: %w", key.Line, err)
 		}
 		return nil
-	case key.Value == "recovery":
+	case "recovery":
 		if n.Decode(&p.Recovery) != nil || p.Recovery == "" {
 			return fmt.Errorf("line %d: recovery must be a sentence", key.Line)
 		}
@@ -105,10 +96,6 @@ func addToPreset(p *request.Preset, key, n *yaml.Node, targets *driver.Registry)
 	value, err := presetValue(key.Value, n, targets)
 	if err != nil {
 		return fmt.Errorf("line %d: %w", key.Line, err)
-	}
-	if earlier, ok := p.Settings[key.Value]; ok {
-		return fmt.Errorf("line %d: %s=%s conflicts with %[2]s=%[4]s; give each setting only once",
-			key.Line, key.Value, value, earlier)
 	}
 	p.Settings[key.Value] = value
 	return nil
@@ -169,14 +156,14 @@ func checkNodeLimits(f Field, targets *driver.Registry) error {
 
 // looksLikePreset reports whether a file is a mapping without any key of an experiment.
 func looksLikePreset(source []byte) bool {
-	var mapping map[string]yaml.Node
-	if yaml.Unmarshal(source, &mapping) != nil {
+	root, err := parseYAML(source, "file")
+	if err != nil || root.Kind != yaml.MappingNode {
 		return false
 	}
-	for key := range mapping {
-		if slices.Contains(documentKeys, key) {
+	for pair := range slices.Chunk(root.Content, 2) {
+		if slices.Contains(documentKeys, pair[0].Value) {
 			return false
 		}
 	}
-	return len(mapping) > 0
+	return len(root.Content) > 0
 }

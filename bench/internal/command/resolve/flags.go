@@ -43,6 +43,9 @@ func (r *resolver) applySettings(e *experiment.Experiment) error {
 			return err
 		}
 	}
+	if err := e.CheckSize(); err != nil {
+		return err
+	}
 
 	if r.Explain {
 		return r.applyExplain(e)

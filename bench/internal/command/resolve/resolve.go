@@ -142,14 +142,7 @@ func (r *resolver) isPlainLoad(presets experiment.Presets) bool {
 		return false
 	}
 	e, err := r.load(presets, true)
-	if err != nil {
-		return false
-	}
-	if !e.Varies() {
-		return true
-	}
-	m, err := experiment.Expand(e)
-	return err == nil && len(m.Variants) == 1
+	return err == nil && (!e.Varies() || e.HasOneVariant())
 }
 
 // load loads the experiment, as a plain load or as a comparison, and applies some presets and the flags to it.

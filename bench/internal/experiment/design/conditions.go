@@ -65,14 +65,19 @@ func (p *planner) axesWithout(axes ...string) []string {
 // own group. It leaves out those that another store lacks. That store belongs to none of their values in
 // particular, so all of them are compared with the first.
 func (p *planner) axesBetweenBaselines(conditions []string) []string {
-	baselines := xslices.Filter(p.variants, func(v Variant) bool { return v.Baseline })
+	baselines := p.baselines()
+	bucketOf := p.bucketsFor(conditions)
+	buckets := map[string][]Variant{}
+	for _, v := range baselines {
+		buckets[bucketOf(v)] = append(buckets[bucketOf(v)], v)
+	}
 	return xslices.Filter(p.axesWithout(conditions...), func(axis string) bool {
 		return slices.ContainsFunc(baselines, func(v Variant) bool {
 			isApart := func(w Variant) bool { return agreeOn(conditions, v, w) && !agreeOn([]string{axis}, v, w) }
 			lacksAxis := func(w Variant) bool {
 				return !w.Baseline && w.DiffersIn(param.Target.Name, v.Variant) && slices.Contains(w.IgnoredAxes, axis)
 			}
-			return slices.ContainsFunc(baselines, isApart) && !slices.ContainsFunc(p.variants, lacksAxis)
+			return slices.ContainsFunc(buckets[bucketOf(v)], isApart) && !slices.ContainsFunc(p.variants, lacksAxis)
 		})
 	})
 }
@@ -82,6 +87,17 @@ func agreeOn(axes []string, v, w Variant) bool {
 	return xslices.All(results.ChangedAxes(axes, v.Variant, w.Variant), func(axis string) bool {
 		return slices.Contains(v.IgnoredAxes, axis) || slices.Contains(w.IgnoredAxes, axis)
 	})
+}
+
+// bucketsFor returns a function whose results are equal for variants that [agreeOn] some axes, so that only those
+// need to be compared. Agreement itself cannot be a key, because a variant that ignores an axis agrees with all values.
+func (p *planner) bucketsFor(axes []string) func(Variant) string {
+	common := xslices.Filter(axes, func(axis string) bool {
+		return xslices.All(p.variants, func(v Variant) bool {
+			return v.Params[axis] != "" && !slices.Contains(v.IgnoredAxes, axis)
+		})
+	})
+	return func(v Variant) string { return param.Select(v.Params, common...).Flags() }
 }
 
 // conditionsOf returns the values of the conditions that some variants share. They may differ in one that

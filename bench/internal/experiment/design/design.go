@@ -16,6 +16,7 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/param"
 	"raftlab/internal/xslices"
 )
 
@@ -57,11 +58,14 @@ func New(q Question, variants []Variant) results.Design {
 	p := &planner{Question: q, variants: variants}
 	p.sweepAxis = p.findSweepAxis()
 	p.conditions = p.findConditions()
+	// Another store is no setting that one could choose, but another build is.
+	p.comparesStores = p.varies(param.Target.Name) && !p.varies(param.ServerBin.Name)
+	p.firstControls = map[bool]results.Control{}
 
 	d := results.Design{Kind: q.Kind}
 	for _, members := range p.partition() {
 		g := p.newGroup(members)
-		g.Control = p.chooseControl(&d, &g, members)
+		g.Control = p.chooseControl(&g, members)
 		d.Groups = append(d.Groups, g)
 	}
 	return d
@@ -71,9 +75,13 @@ func New(q Question, variants []Variant) results.Design {
 type planner struct {
 	Question
 
-	variants   []Variant
-	sweepAxis  string   // see findSweepAxis
-	conditions []string // the axes that separate groups
+	variants       []Variant
+	sweepAxis      string   // see findSweepAxis
+	conditions     []string // the axes that separate groups
+	comparesStores bool
+
+	controls      int                      // how many chooseControl has added
+	firstControls map[bool]results.Control // by whether it is simulated
 }
 
 // records returns the recorded part of some variants.
@@ -90,27 +98,37 @@ func (p *planner) varies(axis string) bool { return results.Varies(records(p.var
 // partition divides the variants into groups, in the order of the experiment. A variant that a condition does
 // not affect, as disk-delay does not affect storage=memory, joins the first baseline that suits it.
 func (p *planner) partition() [][]Variant {
-	var founders []Variant
-	groupOf := func(v Variant) int {
-		return slices.IndexFunc(founders, func(founder Variant) bool { return agreeOn(p.conditions, v, founder) })
-	}
-	baselines := xslices.Filter(p.variants, func(v Variant) bool { return v.Baseline })
-	for _, v := range slices.Concat(baselines, p.variants) {
-		if groupOf(v) < 0 {
-			founders = append(founders, v)
+	bucketOf := p.bucketsFor(p.conditions)
+	founders := map[string][]Variant{} // by bucket
+	founderOf := func(v Variant) string {
+		bucket := bucketOf(v)
+		for _, founder := range founders[bucket] {
+			if agreeOn(p.conditions, v, founder) {
+				return founder.ID
+			}
 		}
+		founders[bucket] = append(founders[bucket], v)
+		return v.ID
+	}
+	for _, v := range p.baselines() {
+		founderOf(v)
 	}
 
 	var groups [][]Variant
+	positions := map[string]int{} // by the ID of the founder
 	for _, v := range p.variants {
-		i := slices.IndexFunc(groups, func(g []Variant) bool { return groupOf(g[0]) == groupOf(v) })
-		if i < 0 {
-			i = len(groups)
+		founder := founderOf(v)
+		if _, ok := positions[founder]; !ok {
+			positions[founder] = len(groups)
 			groups = append(groups, nil)
 		}
-		groups[i] = append(groups[i], v)
+		groups[positions[founder]] = append(groups[positions[founder]], v)
 	}
 	return groups
+}
+
+func (p *planner) baselines() []Variant {
+	return xslices.Filter(p.variants, func(v Variant) bool { return v.Baseline })
 }
 
 // newGroup returns the group of some variants, without its control. It puts members into the group's order.
@@ -147,12 +165,12 @@ func (p *planner) newGroup(members []Variant) results.Group {
 	return g
 }
 
-// chooseControl returns the A/A control of a group that follows those of d, or nil if it needs none.
+// chooseControl returns the A/A control of the next group, or nil if it needs none.
 //
 // A control shows the noise of the machine, which differs from load to load, so each group that gives
 // advice gets its own. The others share one, which is enough to tell a noisy run. A gate counts its outliers
 // instead, and a simulation with cores=0 does not depend on the machine.
-func (p *planner) chooseControl(d *results.Design, g *results.Group, members []Variant) *results.Control {
+func (p *planner) chooseControl(g *results.Group, members []Variant) *results.Control {
 	working := slices.DeleteFunc(slices.Clone(members), func(v Variant) bool { return v.RejectsLoad })
 	if p.SkipsControls || p.Kind == results.RunGate || !g.Compares() || len(working) < 2 {
 		return nil
@@ -162,14 +180,14 @@ func (p *planner) chooseControl(d *results.Design, g *results.Group, members []V
 		return nil
 	}
 
-	controls := d.Controls()
-	hasSameClock := func(c results.Control) bool {
-		return slices.ContainsFunc(p.variants, func(v Variant) bool {
-			return v.ID == c.Original && v.IsSimulated() == original.IsSimulated()
-		})
+	first, hasFirst := p.firstControls[original.IsSimulated()]
+	if hasFirst && g.Goal.Purpose != results.PurposeChoose {
+		return &first
 	}
-	if i := slices.IndexFunc(controls, hasSameClock); i >= 0 && g.Goal.Purpose != results.PurposeChoose {
-		return &controls[i]
+	control := results.Control{Variant: results.VariantID(len(p.variants) + p.controls), Original: original.ID}
+	p.controls++
+	if !hasFirst {
+		p.firstControls[original.IsSimulated()] = control
 	}
-	return &results.Control{Variant: results.VariantID(len(p.variants) + len(controls)), Original: original.ID}
+	return &control
 }

@@ -36,8 +36,6 @@ func (p *planner) goalOf(variants []*results.Variant) results.Goal {
 }
 
 func (p *planner) purposeOf(variants []*results.Variant) results.Purpose {
-	// Another store is no setting that one could choose, but another build is.
-	comparesStores := p.varies(param.Target.Name) && !p.varies(param.ServerBin.Name)
 	switch {
 	case p.Kind == results.RunGate:
 		return results.PurposeGate
@@ -45,7 +43,7 @@ func (p *planner) purposeOf(variants []*results.Variant) results.Purpose {
 		return results.PurposeDescribe
 	case p.sweepAxis != "":
 		return results.PurposeSaturate
-	case p.IsDescriptive, comparesStores:
+	case p.IsDescriptive, p.comparesStores:
 		return results.PurposeDescribe
 	}
 	return results.PurposeChoose

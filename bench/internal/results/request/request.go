@@ -113,6 +113,7 @@ func (s Setting) words() []string {
 func SplitValues(text string) []string {
 	reader := csv.NewReader(strings.NewReader(text))
 	reader.LazyQuotes = true
+	reader.TrimLeadingSpace = true
 	values, _ := reader.Read() // with lazy quotes, only an empty line is an error
 	return values
 }
