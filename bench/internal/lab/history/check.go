@@ -29,7 +29,8 @@ type Result struct {
 	TimedOut []int
 }
 
-// Check checks each history for linearizability. The timeout applies to all of them together.
+// Check checks each history for linearizability. It searches only if the revisions do not give a valid order.
+// The timeout applies to all searches together.
 func Check(histories []load.History, timeout time.Duration) Result {
 	var r Result
 	deadline := time.Now().Add(timeout)
@@ -45,12 +46,16 @@ func Check(histories []load.History, timeout time.Duration) Result {
 			}
 		}
 
+		operations := toOperations(h)
+		if followsRevisions(operations) {
+			continue
+		}
 		remaining := time.Until(deadline)
 		if remaining <= 0 { // Porcupine would take 0 to mean no timeout
 			r.TimedOut = append(r.TimedOut, i)
 			continue
 		}
-		switch porcupine.CheckOperationsTimeout(model, toOperations(h), remaining) {
+		switch porcupine.CheckOperationsTimeout(model, operations, remaining) {
 		case porcupine.Illegal:
 			r.Violations = append(r.Violations, i)
 		case porcupine.Unknown:

@@ -261,10 +261,18 @@ func TestSingleOperation(t *testing.T) {
 
 // Histories that there is no time to check are reported as timed out, not as linearizable.
 func TestCheckTimeout(t *testing.T) {
-	histories := record(t, noFault, 1)
-	r := Check(histories, 0)
-	require.Len(t, r.TimedOut, len(histories))
+	r := Check(record(t, staleRead, 1), 0)
+	require.NotEmpty(t, r.TimedOut)
 	require.Empty(t, r.Violations)
+}
+
+// With a timeout of 0, there is no search.
+func TestRevisionsProveAHistoryWithoutASearch(t *testing.T) {
+	for _, fault := range []string{noFault, lostResponse} {
+		r := Check(record(t, fault, 1), 0)
+		require.NotZero(t, r.Keys)
+		assert.Empty(t, r.TimedOut, fault)
+	}
 }
 
 // The visualization of a violation shows every operation.
