@@ -187,10 +187,8 @@ func TestMetricsOfProcesses(t *testing.T) {
 	require.ErrorContains(t, err, "use memory, which is the peak RSS")
 }
 
-func TestVerifyAddsNoClients(t *testing.T) {
-	for flags, want := range map[string]string{"--rate 100": results.AutoClients, "--rate 100 --verify": "64"} {
-		_, m, err := expandWith(t, "", flags)
-		require.NoError(t, err)
-		assert.Equal(t, want, m.Variants[0].Config["clients"], flags)
-	}
+func TestVerifyLetsAnOpenLoopAddClients(t *testing.T) {
+	_, m, err := expandWith(t, "", "--rate 100 --verify")
+	require.NoError(t, err)
+	assert.Equal(t, results.AutoClients, m.Variants[0].Config["clients"])
 }

@@ -56,7 +56,7 @@ func TestSizingWithLargeValues(t *testing.T) {
 	}
 	// By default, the data set shrinks to about maxDataSize, but the clients remain.
 	scaled := specOf("large-value-size: 4MiB")
-	assert.InEpsilon(t, maxDataSize, float64(arithmetic.DataSize(&scaled.Load, scaled.Load.Keys)), 0.1)
+	assert.InEpsilon(t, maxDataSize, float64(scaled.Load.DataSize(scaled.Load.Keys)), 0.1)
 	assert.Equal(t, DefaultSettings(targets).Load.Clients, scaled.Load.Clients)
 
 	// 100 of 10,000 keys are large, but few of the 1,000 clients have a large value at any time.

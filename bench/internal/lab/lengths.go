@@ -102,7 +102,7 @@ func (t *trial) checkWindow(measured *load.Measurement) (w warning.Warning, appl
 	plan := &measured.Plan
 	if measured.ThroughputUnknown && measured.Operations > 0 && !measured.Interrupted {
 		w = warning.NoThroughput.New()
-		w.Estimate.Center = load.WindowLatencies * time.Duration(t.result.Response[results.AllOperations].MaxNs).Seconds()
+		w.Estimate.Center = measured.SufficientWindow().Seconds()
 		return w, true
 	}
 	isWhole := len(t.batch.Jobs) == 1 && !measured.Interrupted

@@ -10,7 +10,7 @@ import (
 // "Accounting" in the package comment.
 func (c *client) account(ctx context.Context, o *operation) bool {
 	e := c.e
-	e.logRequest(c.number, o.op, &o.result, o.start, o.end)
+	e.logRequest(c.number, o)
 	c.noteCompletion(o)
 	isAcknowledged := o.result.Err == nil
 	if !isAcknowledged && !c.acceptFailure(ctx, o) {
@@ -53,19 +53,26 @@ func (c *client) acceptFailure(ctx context.Context, o *operation) bool {
 	return true
 }
 
-// noteForProrating records what prorating needs to know about an acknowledged operation.
+// noteForProrating records what the throughput needs to know about an acknowledged operation.
 func (c *client) noteForProrating(w *window, o *operation) {
+	e := c.e
+	switch isCounted, endsInWindow := e.inWindow(w, o.due, o.end), w.contains(o.end); {
+	case endsInWindow && !isCounted:
+		e.edges.addResponses(o.op.class(), 1, o.bytes)
+	case isCounted && !endsInWindow:
+		e.edges.addResponses(o.op.class(), -1, -o.bytes)
+	}
 	switch {
-	case crosses(w.start, o.due, o.end), crosses(w.end, o.due, o.end):
-		c.e.addCrossing(o)
-	case o.due >= w.start && c.e.plan.mixesSizes():
-		c.shard.innerBytes.Add(valueBytes(o.op, &o.result))
+	case crosses(w.start, o.start, o.end), crosses(w.end, o.start, o.end):
+		e.addCrossing(o)
+	case o.start >= w.start && e.plan.mixesSizes():
+		c.shard.innerBytes.Add(uint64(o.bytes))
 	}
 }
 
 // addCrossing takes an acknowledged operation that crosses an edge of the window.
 func (e *execution) addCrossing(o *operation) {
-	c := crossing{class: o.op.class(), start: o.due, end: o.end, bytes: e.plan.bytesOf(o.op, &o.result)}
+	c := crossing{class: o.op.class(), start: o.start, end: o.end, bytes: o.bytes}
 	for i := range e.recorder.shards {
 		c.overtaken += float64(e.recorder.shards[i].innerBytes.Load())
 	}
@@ -78,20 +85,19 @@ func (c *client) countInWindow(o *operation) {
 		c.e.count(&o.result)
 		c.shard.recordWarmup(&o.result)
 	} else {
-		c.shard.record(o.op, &o.result, &timing{
+		c.shard.record(o.op, &o.result, o.bytes, &timing{
 			response: o.end - o.due,
 			service:  o.end - o.start,
 			lag:      o.start - max(o.due, o.ready),
 		})
 	}
-	if c.e.pacer != nil {
-		c.e.delays.add(o.op.class(), c.e.plan.ValueSizeOf(c.work.keyIndex), o.due-c.e.windowStart(), o.end-o.due)
+	if c.lane != nil {
+		c.e.delays.add(o.op.class(), c.work.size, o.due-c.e.windowStart(), o.end-o.due)
 	}
 	if c.lastEnd == 0 {
 		c.firstStart = o.start
 	}
 	c.lastEnd = o.end
-	atomicMax(&c.e.lastCompletion, uint64(o.end))
 }
 
 // count counts an operation of the window that is kept out of the measurement.
@@ -125,22 +131,21 @@ func (e *execution) abandon(class Class, due time.Duration) {
 	if at := time.Duration(e.interruptedAt.Load()); at > due { // the interrupt must not hide a stall
 		atomicMax(&e.maxOverrun[class], uint64(at-due))
 	}
-	if e.pacer == nil || due >= e.windowStart() { // an open loop ignores operations that were due in the warm-up
+	if !e.plan.isOpenLoop() || due >= e.windowStart() { // an open loop ignores operations that were due in the warm-up
 		e.abandoned[class].Add(1)
 	}
 }
 
 // countsByDueTime reports whether an operation belongs to the window by the time it was due, as
 // opposed to the time it completed. See "Accounting" in the package comment.
-func (e *execution) countsByDueTime() bool { return e.pacer != nil || e.isSlice }
+func (e *execution) countsByDueTime() bool { return e.plan.isOpenLoop() || e.isSlice }
 
 // inWindow reports whether an operation belongs to the window.
 func (e *execution) inWindow(w *window, due, end time.Duration) bool {
-	at := end
 	if e.countsByDueTime() {
-		at = due
+		return w.contains(due)
 	}
-	return at >= w.start && at < w.end
+	return w.contains(end)
 }
 
 // atomicMax raises a to v if it is lower.

@@ -55,7 +55,7 @@ func WriteKeys(ctx context.Context, cfg Config, bulk Bulk, target Target, kind K
 		if err := ramp.admit(ctx, key); err != nil {
 			return err
 		}
-		if err := send(ctx, workloads[client].set(kind, key)).Err; err != nil {
+		if err := send(ctx, workloads[client].create(kind, key)).Err; err != nil {
 			cancel(err) // a data set with a gap is useless, so stop the other clients too
 			return err
 		}

@@ -1,5 +1,7 @@
 package load
 
+import "slices"
+
 // Class is the unit in which a load is recorded: a type of operation and, for puts and gets, the size
 // of their values. In a load without large values, all puts and gets are small.
 type Class uint8
@@ -78,6 +80,27 @@ func (c *Config) classShares() [numClasses]float64 {
 		ReadModifyWrite: c.RMWRatio,
 	}
 }
+
+// A typeShare is a type of operation, as the class of its small values, with its fraction of the operations.
+type typeShare struct {
+	class Class
+	share float64
+}
+
+// types returns the types of operations that the load has.
+func (c *Config) types() []typeShare {
+	all := []typeShare{
+		{class: Insert, share: c.InsertRatio},
+		{class: SmallGet, share: c.ReadRatio},
+		{class: RangeScan, share: c.ScanRatio},
+		{class: ReadModifyWrite, share: c.RMWRatio},
+		{class: SmallPut, share: c.PutRatio()},
+	}
+	return slices.DeleteFunc(all, func(t typeShare) bool { return t.share <= 0 })
+}
+
+// TypeCount returns how many types of operations the load has, such as puts and gets.
+func (c *Config) TypeCount() int { return len(c.types()) }
 
 // PutRatio returns the fraction of operations that are plain puts, which is what the other ratios
 // leave. It is negative if they add up to more than 1.

@@ -21,6 +21,7 @@ type client struct {
 	sender Sender
 	work   *workload
 	shard  *shard
+	lane   *lane // nil in a closed loop
 
 	think    *thinker     // nil without a think time, and so in every open loop
 	clock    *timer.Timer // for the staggered start and the backoff
@@ -42,11 +43,12 @@ type operation struct {
 	start  time.Duration // the service time counts from here
 	end    time.Duration
 	result Result
+	bytes  float64 // its part of Measurement.ValueBytes
 }
 
 // runClient runs one client through the window and the drain. Its think times end when thinkCtx is done.
-func (e *execution) runClient(ctx, thinkCtx context.Context, number int, sender Sender, work *workload) {
-	c := client{e: e, number: number, sender: sender, work: work, shard: e.recorder.shard(number)}
+func (e *execution) runClient(ctx, thinkCtx context.Context, number int, sender Sender, work *workload, l *lane) {
+	c := client{e: e, number: number, sender: sender, work: work, shard: e.recorder.shard(number), lane: l}
 	if e.plan.thinks() {
 		c.think = newThinker(thinkCtx, &e.plan.Config, number)
 		defer c.think.clock.Close()
@@ -86,7 +88,7 @@ func (c *client) endLoop() {
 // waitUntilDue makes o the client's next operation, and returns at o.start. It returns false if
 // the window has no further operation for the client.
 func (c *client) waitUntilDue(ctx context.Context, o *operation) bool {
-	if c.e.pacer != nil {
+	if c.lane != nil {
 		return c.waitInOpenLoop(ctx, o)
 	}
 	return c.waitInClosedLoop(o)
@@ -108,16 +110,20 @@ func (c *client) waitInClosedLoop(o *operation) bool {
 // waitInOpenLoop claims the next arrival of the schedule, and waits for it unless it is overdue.
 func (c *client) waitInOpenLoop(ctx context.Context, o *operation) bool {
 	e := c.e
-	due, claimed := e.pacer.claim()
+	due, claimed := c.lane.claim()
 	// An overloaded target would spend the window on the backlog of the warm-up, which does not count.
-	for due < e.windowStart() && e.now() >= e.windowStart() {
-		due, claimed = e.pacer.claim()
+	if start := e.windowStart(); due < start && e.now() >= start {
+		c.lane.skipUntil(start)
+		due, claimed = c.lane.claim()
 	}
 	o.op = c.work.nextFor(claimed)
 	o.ready = e.now()
 	o.due = due
 	o.start = o.ready
 	if c.isTooLate(o) {
+		if due < e.windowEnd() {
+			e.unsent[claimed.opType].Add(1)
+		}
 		return false
 	}
 	if due <= o.ready {
@@ -154,16 +160,21 @@ func (c *client) send(ctx context.Context, o *operation) {
 	if sizesWindow {
 		e.classTimes.begin(o.op.class(), o.start)
 	}
-	e.growth.beginOperation(o.start)
+	if c.lane != nil && c.lane.beginOperation(o.start) {
+		e.addClient(c.lane)
+	}
 	if o.op.Insert || o.op.followsGet {
 		c.perform(ctx, o)
 	} else { // this saves a call
 		c.request(ctx, o.op, o.start, o)
 	}
+	o.bytes = c.work.bytesOf(&o.result)
 	if sizesWindow {
-		e.classTimes.end(o.op.class(), o.due, o.end, e.plan.bytesOf(o.op, &o.result))
+		e.classTimes.end(o.op.class(), o.due, o.end, o.bytes)
 	}
-	e.growth.endOperation(o.end, o.result.Err)
+	if c.lane != nil {
+		c.lane.endOperation(o.end, o.result.Err)
+	}
 }
 
 // perform makes the requests of any type of operation, and sets its result and its end. The result
@@ -214,5 +225,5 @@ func (c *client) pauseAfter(o *operation, isFirst bool) bool {
 	}
 	// Without a backoff, a closed loop would send a million operations per second to a dead target.
 	c.backoff = min(max(2*c.backoff, minBackoff), maxBackoff)
-	return c.e.pacer != nil || c.clock.Wait(c.backoff) == nil
+	return c.lane != nil || c.clock.Wait(c.backoff) == nil
 }

@@ -31,8 +31,8 @@ const (
 // from the trial. What only some calls need is in [Plan], [Hooks] and [Bulk].
 type Config struct {
 	// Clients is the number of concurrent clients. It must be positive.
-	Clients int `setting:"clients" synonyms:"concurrency,threads" role:"load" auto:"0" max:"100000" usage:"number of concurrent clients, each with one operation in flight. If it is unset or auto, an open loop adds clients whenever all are busy, until it has 4,096 clients or 32 MiB of values in flight (default: 64, or fewer for large values; an open loop adds more)"`
-	// MaxClients, if it exceeds Clients, lets an open loop add clients up to that number.
+	Clients int `setting:"clients" synonyms:"concurrency,threads" role:"load" auto:"0" max:"100000" usage:"number of concurrent clients, each with one operation in flight. If it is unset or auto, an open loop adds clients whenever all are busy, until it has 4,096 clients or 32 MiB of values in flight for each type of operation (default: 64, or fewer for large values; an open loop adds more)"`
+	// MaxClients, unless it is 0, lets an open loop add clients until it has so many for each type of operation.
 	MaxClients int `json:",omitempty"`
 	// Rate is the offered load of an open loop in operations per second, or 0 for a closed loop.
 	Rate float64 `setting:"rate" synonyms:"qps,rps" role:"load" auto:"0" max:"1e9" usage:"offered load of an open loop, in ops/s (default: closed loop at maximum throughput)"`
@@ -68,15 +68,18 @@ type Config struct {
 	KeyDistribution string `setting:"key-distribution" role:"load" when:"existing-keys" values:"uniform,sequential,zipfian,latest" usage:"key access pattern. uniform: random; sequential: one key after another; zipfian: a few keys are hot, as in YCSB; latest: the newest keys are hot"`
 	// ValueSize is the size of a value in bytes.
 	ValueSize int
-	// ValueSizes, if not empty, replaces ValueSize with a size for each key.
+	// ValueSizes, if not empty, replaces ValueSize with a mix of sizes.
 	ValueSizes SizeMix `json:",omitempty"`
-	// Large gives some of the keys larger values. It requires a load that has only puts and gets.
+	// Large gives some of the operations larger values. It requires a load that has only puts and gets.
 	Large LargeValues
 	// Compressibility is the fraction of each value that consists of zeros.
 	Compressibility float64 `setting:"value-compressibility" role:"load" max:"1" usage:"fraction of each value that compression can remove, from 0 to 1; the rest is random data"`
 	// Seed determines the operations of every client.
 	Seed uint64
 }
+
+// PeakClients returns the highest number of clients that the load can have.
+func (c *Config) PeakClients() int { return max(c.Clients, c.MaxClients*c.TypeCount()) }
 
 func (c *Config) isOpenLoop() bool { return c.Rate > 0 }
 

@@ -328,13 +328,7 @@ func (c *Config) rarestClassShare() float64 {
 
 // rarestShare returns the fraction of the operations that have the rarest type and the rarest size. Unlike a
 // class, that includes the sizes of ValueSizes.
-func (c *Config) rarestShare() float64 {
-	var sizes []float64
-	for _, part := range c.ValueSizes {
-		sizes = append(sizes, part.Weight)
-	}
-	return min(smallestShare(sizes...)*c.rarestTypeShare(), c.rarestClassShare())
-}
+func (c *Config) rarestShare() float64 { return c.sizeLayout()[0].Weight * c.rarestTypeShare() }
 
 func (c *Config) rarestTypeShare() float64 {
 	return smallestShare(c.PutRatio(), c.ReadRatio, c.ScanRatio, c.InsertRatio, c.RMWRatio)

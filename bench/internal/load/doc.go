@@ -25,23 +25,23 @@
 // Both go through three phases: the warm-up, the measurement window, and the drain, in which the
 // operations that are still in flight may complete.
 //
-// With Config.MaxClients, an open loop adds a client whenever all are busy, as vegeta does with its
-// workers. It stops early if the operations in flight already queue in the target for a second.
+// Each type of operation has a schedule of its own. With Config.MaxClients, it also has its own clients,
+// so that it never waits for those of another type. It adds one whenever all are busy, as vegeta does
+// with its workers, and stops early if its operations already queue in the target for a second.
 //
 // # Value sizes
 //
-// With Config.ValueSizes, each key has a size of its own, which all its values have.
+// Config.ValueSizes and Config.Large together give each size a share of the operations. The size belongs
+// to the key, so that the size of the data set is bounded and a get has a [Class] before it is sent. With
+// a share of 1%, every hundredth key has that size, starting with one of the first. An operation draws its
+// size first and then a key of that size, so the shares hold for any number and any distribution of keys. A
+// load that reads needs a key for each size. If the size is a range, each put draws a new length from it.
 //
-// With Config.Large, a fraction of the operations write or read large values. The size belongs to
-// the key, so that the size of the data set is bounded and a get has a [Class] before it is sent.
-// With a ratio of 1%, every hundredth key is large, starting with the first. An operation draws its
-// size first and then a key of that size, so the ratio holds for any number of keys from two on.
-//
-// A window has few large operations, so independent draws would make it offer far more or far fewer bytes
-// than its rate says. The operations of all clients are therefore divided into blocks, each of which has
+// A window has few operations of a rare size, so independent draws would make it offer far more or far fewer
+// bytes than its rate says. The operations of each type are therefore divided into blocks, each of which has
 // exactly its share at random places. The blocks grow as the load goes on, which keeps the bursts of a long
-// run. In an open loop, every target receives its large operations at the same times. In a closed loop,
-// they have the same places in the order in which the clients send.
+// run. In an open loop, every target receives the same sizes at the same times. In a closed loop, they
+// have the same places in the order in which the clients send.
 //
 // # Latency
 //
@@ -107,18 +107,8 @@
 //
 // # Accounting
 //
-// A closed loop counts the operations that complete in the window. If they complete in batches, that
-// count depends on where the edges of the window fall, by up to one operation per client. The
-// throughput therefore prorates an operation that crosses an edge, by the share of its latency that
-// lies in the window. An open loop counts the operations that are due in the window. That includes its
-// backlog, because those operations have waited the longest. Its throughput also credits the work that
-// the warm-up has left in the target's queue, because the window pays for it. Bytes and the
-// operations of each class are prorated in the same way. Prorating assumes that transfers take turns.
-// Large gets share an interface instead, and their throughput can be up to 1% too high.
-//
-// If an operation takes longer than the window of a closed loop, its share says little, because it includes
-// its wait in a queue. Only the other responses of its class show how fast that queue moves, so the throughput
-// is unknown unless the window has at least two of them.
+// A closed loop counts the operations that complete in the window. An open loop counts those that are due
+// in it. That includes its backlog, because those operations have waited the longest.
 //
 // After the window, both wait up to Plan.DrainTimeout for operations in flight, and in [Run] each response
 // restarts that timeout. The operations that remain are reported as Measurement.Unfinished. An open loop
@@ -129,4 +119,19 @@
 // Only acknowledged operations enter the latency histograms, which merge without loss. The counts
 // in the .hlog file, in the intervals and in Measurement.Operations therefore agree. Errors are
 // counted by gRPC status code, except that a permanent error (see [IsPermanent]) stops the load.
+//
+// # Throughput
+//
+// The throughput of both kinds of loop is the work that the target has done during the window, divided
+// by its length. If operations complete in batches, the number of responses depends on where the edges of
+// the window fall, by up to one operation per client. An operation that is in flight at an edge is therefore
+// prorated, by the share of its service time that lies in the window. Bytes and each class are prorated on
+// their own. Prorating assumes that transfers take turns. Large gets share an interface instead, and their
+// throughput can be up to 1% too high. An open loop in which every operation succeeds gets no credit beyond
+// what was due in its window.
+//
+// If an operation outlasts the window, its share says little, because it includes its wait in a queue. Only the
+// other responses of its class show how fast that queue moves, so the throughput is unknown unless the window
+// has at least two of them. It is also unknown if the target has limited it, and the mean size of the window's
+// values differs twofold from that of the load.
 package load

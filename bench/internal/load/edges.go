@@ -2,6 +2,7 @@ package load
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -11,7 +12,7 @@ import (
 type crossing struct {
 	class      Class
 	bytes      float64       // its part of Measurement.ValueBytes
-	start, end time.Duration // when it was due, and when it completed
+	start, end time.Duration // when it was sent, and when it completed
 	// overtaken is the bytes of the operations that lay wholly in the window and completed before
 	// this one. It is 0 unless the values differ in size.
 	overtaken float64
@@ -20,10 +21,22 @@ type crossing struct {
 // crosses reports whether an operation was in flight at a time.
 func crosses(at, start, end time.Duration) bool { return start < at && at <= end }
 
-// edges collects the crossings of a window. It is safe for concurrent use.
+// edges collects what sets the work of a window apart from the operations that it counts. It is safe for
+// concurrent use.
 type edges struct {
 	mu        sync.Mutex
 	crossings []crossing
+	// responses is by how many the responses in the window exceed the counted operations, and bytes is
+	// the same for their values. Both are 0 in a closed loop, which counts just these.
+	responses [numClasses]float64
+	bytes     float64
+}
+
+func (e *edges) addResponses(class Class, n, bytes float64) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.responses[class] += n
+	e.bytes += bytes
 }
 
 func (e *edges) add(c crossing) {
@@ -32,51 +45,57 @@ func (e *edges) add(c crossing) {
 	e.crossings = append(e.crossings, c)
 }
 
-// outlast reports whether operations are too slow for a window to show their throughput; see "Accounting" in
+// responsesOf returns how many operations of a class were acknowledged during the window.
+func (e *edges) responsesOf(r *Measurement, class Class) float64 {
+	return float64(r.counts.response[class].TotalCount()) + e.responses[class]
+}
+
+// outlast reports whether operations are too slow for a window to show their throughput; see "Throughput" in
 // the package comment. It must not be called before all clients have stopped.
 func (e *edges) outlast(r *Measurement, w *window) bool {
-	if r.Plan.isOpenLoop() { // its throughput covers the drain too
-		return false
-	}
 	return slices.ContainsFunc(e.crossings, func(c crossing) bool {
-		return c.end-c.start > w.length() && r.counts.response[c.class].TotalCount() < 2
+		isTooSlow := c.end-c.start > w.length()
+		if r.Plan.isOpenLoop() { // a burst can hold up an operation, but does not hold back the later ones
+			isTooSlow = c.start < w.start && c.end >= w.end
+		}
+		return isTooSlow && e.responsesOf(r, c.class) < 2
 	})
 }
 
-// prorate sets the EdgeOperations, EdgeOperationsByClass and EdgeBytes of a finished measurement.
-// Each is prorated on its own, because the operations at the edges are not typical: a slow one is
-// the likelier to cross an edge. It must not be called before all clients have stopped.
+// prorate sets the EdgeOperations and EdgeBytes of a finished measurement. The bytes and each class are
+// prorated on their own, because the operations at the edges are not typical: a slow one is the
+// likelier to cross an edge. It must not be called before all clients have stopped.
 func (e *edges) prorate(r *Measurement, w *window) {
 	// A fixed order also keeps the sums from depending on the order of the clients.
 	slices.SortFunc(e.crossings, func(a, b crossing) int {
 		return cmp.Or(cmp.Compare(a.end, b.end), cmp.Compare(a.start, b.start), cmp.Compare(a.bytes, b.bytes))
 	})
-	correction := func(p proration) float64 {
-		p.window = w
-		p.crossings = e.crossings
-		if r.Plan.isOpenLoop() {
-			return p.openLoop(w.length() + r.DrainTime)
-		}
-		return p.closedLoop()
+	// If every operation that was due has succeeded, the target has achieved no more than that, even if
+	// it has also worked off a backlog of the warm-up.
+	limit := math.Inf(1)
+	if r.Plan.isOpenLoop() && r.Errors+r.Unfinished+r.Backlog == 0 {
+		limit = 0
 	}
 
-	r.EdgeOperations = correction(proration{counted: float64(r.Operations), weight: func(crossing) float64 { return 1 }})
-	r.EdgeBytes = correction(proration{
-		counted:       float64(r.ValueBytes),
+	bytes := proration{
+		window:        w,
+		crossings:     e.crossings,
+		counted:       float64(r.ValueBytes) + e.bytes,
 		weight:        func(c crossing) float64 { return c.bytes },
 		addsOvertaken: true,
-	})
-	for class, h := range r.counts.response {
-		if h == nil {
+	}
+	r.EdgeBytes = min(e.bytes+bytes.credit(), limit)
+	for _, class := range AllClasses {
+		if r.counts.response[class] == nil {
 			continue
 		}
-		weight := func(c crossing) float64 {
-			if c.class == Class(class) {
-				return 1
-			}
-			return 0
+		operations := proration{
+			window:    w,
+			crossings: slices.DeleteFunc(slices.Clone(e.crossings), func(c crossing) bool { return c.class != class }),
+			counted:   e.responsesOf(r, class),
+			weight:    func(crossing) float64 { return 1 },
 		}
-		r.EdgeOperationsByClass[class] = correction(proration{counted: float64(h.TotalCount()), weight: weight})
+		r.EdgeOperations[class] = min(e.responses[class]+operations.credit(), limit)
 	}
 }
 
@@ -84,7 +103,7 @@ func (e *edges) prorate(r *Measurement, w *window) {
 type proration struct {
 	window    *window
 	crossings []crossing             // in the order of their completion
-	counted   float64                // the work of the operations that the window has counted
+	counted   float64                // the work of the operations that have completed in the window
 	weight    func(crossing) float64 // the work of one operation
 	// addsOvertaken is set for bytes. Small values may overtake a large one, which then gets only
 	// the rate that they leave.
@@ -108,19 +127,9 @@ func (p *proration) workAt(edge time.Duration, perSecond float64) (total, done f
 	return total, done
 }
 
-// openLoop returns the work that the warm-up has left to a target that then did it and the counted
-// work within elapsed. That work and the target's rate depend on each other.
-func (p *proration) openLoop(elapsed time.Duration) float64 {
-	total, _ := p.workAt(p.window.start, 0)
-	return largestThatHolds(0, total, func(left float64) bool {
-		_, done := p.workAt(p.window.start, (p.counted+left)/elapsed.Seconds())
-		return left <= total-done
-	})
-}
-
-// closedLoop returns what it adds to the counted work if each crossing counts by the share of its
+// credit returns what it adds to the counted work if each crossing counts by the share of its
 // latency that lies in the window.
-func (p *proration) closedLoop() float64 {
+func (p *proration) credit() float64 {
 	w := p.window
 	correction := 0.0
 	for _, c := range p.crossings {

@@ -34,12 +34,11 @@ type execution struct {
 	// acknowledged or failed, and otherwise treated as warm-up.
 	countsOnly bool
 
-	acknowledged   atomic.Uint64 // see countsOnly
-	failed         atomic.Uint64 // see countsOnly
-	stopped        atomic.Bool   // send no more operations: canceled, or the drain has timed out
-	interruptedAt  atomic.Int64  // when the window was ended early, or 0
-	unfinished     atomic.Int64  // operations that were abandoned; used only by a closed loop
-	lastCompletion atomic.Uint64 // when the last counted operation completed
+	acknowledged  atomic.Uint64 // see countsOnly
+	failed        atomic.Uint64 // see countsOnly
+	stopped       atomic.Bool   // send no more operations: canceled, or the drain has timed out
+	interruptedAt atomic.Int64  // when the window was ended early, or 0
+	unfinished    atomic.Int64  // operations that were abandoned; used only by a closed loop
 	// busyTime sums, over all clients, the time from the start of a client's first counted
 	// operation to the end of its last.
 	busyTime atomic.Int64
@@ -47,7 +46,6 @@ type execution struct {
 	// classTimes covers the operations on which the lengths depend.
 	classTimes       classTimes
 	lastLateResponse atomic.Uint64 // when an operation was last acknowledged after the window, or 0
-	growth           growth
 	stagger          stagger
 
 	maxOverrun [numClasses]atomic.Uint64 // see Measurement.MaxOverrun
@@ -56,6 +54,9 @@ type execution struct {
 	// dropsBacklog is set when an open loop has had its time to send the operations that were due in the window.
 	dropsBacklog atomic.Bool
 	delays       *delaySeries // nil in a closed loop
+	clients      atomic.Int64 // the number of those that have been started
+	// addClient starts another client for a lane, in the background.
+	addClient func(*lane)
 
 	// hooks is zero in a slice. The order of the fields above decides which of them share a cache line
 	// with a counter that all clients write, so run BenchmarkGenerator after inserting one there.
@@ -66,7 +67,7 @@ type execution struct {
 func (p *Pool) newExecution(warmup time.Duration) *execution {
 	e := &execution{Pool: p, origin: warmup, hasWindow: make(chan struct{})}
 	e.window.Store(&window{start: Never, end: Never})
-	if p.pacer != nil {
+	if p.plan.isOpenLoop() {
 		e.delays = &delaySeries{}
 	}
 	return e
@@ -81,7 +82,7 @@ func (e *execution) now() time.Duration { return time.Since(e.base) }
 // drive runs all clients until their last operations have completed or the drain has timed out.
 // It calls monitor while they run, and stops them if monitor fails.
 func (e *execution) drive(ctx context.Context, monitor func() error) error {
-	if e.pacer != nil {
+	if e.plan.isOpenLoop() {
 		// With the default scheduler slices, a client whose operation is due would wait for the
 		// nodes that share its cores. A closed loop has no schedule to keep, so there short slices
 		// would only preempt the nodes more often.
@@ -118,7 +119,8 @@ func (e *execution) drive(ctx context.Context, monitor func() error) error {
 			stopThinking()
 		})
 	}
-	e.growth.init(&e.plan.Config, func(client int) {
+	e.addClient = func(l *lane) {
+		client := int(e.clients.Add(1)) - 1
 		clients.Go(func() {
 			sender, err := e.target.Open(e.ctx, client)
 			if err != nil {
@@ -126,11 +128,17 @@ func (e *execution) drive(ctx context.Context, monitor func() error) error {
 				stop()
 				return
 			}
-			e.runClient(opCtx, thinkCtx, client, sender, newWorkload(&e.plan.Config, client, e.workloads[0].sharedState))
+			work := newWorkload(&e.plan.Config, client, e.workloads[0].sharedState)
+			e.runClient(opCtx, thinkCtx, client, sender, work, l)
 		})
-	})
-	for client, sender := range e.senders {
-		clients.Go(func() { e.runClient(opCtx, thinkCtx, client, sender, e.workloads[client]) })
+	}
+	e.clients.Store(int64(len(e.senders)))
+	for client, l := range dealLanes(e.lanes, len(e.senders)) {
+		if client >= len(e.senders) {
+			e.addClient(l)
+			continue
+		}
+		clients.Go(func() { e.runClient(opCtx, thinkCtx, client, e.senders[client], e.workloads[client], l) })
 	}
 	err := monitor()
 	if err != nil {
@@ -147,20 +155,30 @@ func (e *execution) drive(ctx context.Context, monitor func() error) error {
 // recordTotals adds to the measurement what is known only once all clients have stopped. Unless the
 // window is complete, its end may be too far off to count the operations that were due.
 func (e *execution) recordTotals(isComplete bool) {
-	e.measurement.Plan.Clients = int(e.growth.clients.Load())
+	e.measurement.Plan.Clients = int(e.clients.Load())
 	for class := range numClasses {
 		e.measurement.MaxOverrun[class] = time.Duration(e.maxOverrun[class].Load())
 	}
-	if e.pacer != nil {
-		if isComplete {
-			e.due = e.plan.countDue(e.windowStart(), e.windowEnd())
-		}
-		if !e.awaitsRecovery() {
-			e.wasServing.Store(e.lastLateResponse.Load() > 0)
-		}
-		e.measurement.DrainTime += max(0, time.Duration(e.lastCompletion.Load())-e.windowEnd())
-	} else {
+	if !e.plan.isOpenLoop() {
 		e.measurement.Unfinished += uint64(e.unfinished.Load())
+		return
+	}
+	if !isComplete {
+		return
+	}
+	for _, l := range e.lanes {
+		l.skipUntil(e.windowStart())
+		for opType, n := range l.skipUntil(e.windowEnd()) {
+			e.unsent[opType].Add(n)
+		}
+	}
+	wasServing := e.wasServing.Load() || !e.awaitsRecovery() && e.lastLateResponse.Load() > 0
+	for class := range numClasses {
+		e.measurement.Unfinished += e.abandoned[class].Load()
+		if wasServing {
+			e.measurement.Backlog += e.unsent[class].Swap(0)
+		}
+		e.measurement.Unfinished += e.unsent[class].Load()
 	}
 }
 
@@ -178,14 +196,14 @@ func (e *execution) waitForDrainTimeout(ctx context.Context) bool {
 		drainStart = e.now()
 		e.wasServing.Store(ctx.Err() == nil)
 	}
-	if e.pacer != nil {
+	if e.plan.isOpenLoop() {
 		e.sleepUntil(ctx, drainStart+min(e.plan.BacklogTimeout, e.plan.DrainTimeout), nil)
 		e.dropsBacklog.Store(true)
 	}
 	// The clients may have queued more than a thin link carries within the timeout. That is no
 	// stall as long as the responses keep coming.
 	timeout := e.plan.DrainTimeout
-	if e.plan.Counting != nil && e.pacer == nil { // a single operation may take longer
+	if e.plan.Counting != nil && !e.plan.isOpenLoop() { // a single operation may take longer
 		timeout = max(timeout, min(e.window.Load().length(), MaxLatency))
 	}
 	for e.sleepUntil(ctx, drainStart+timeout, nil) {

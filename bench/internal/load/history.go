@@ -101,8 +101,10 @@ func newSampler(c *Config, sampledKeys int) *sampler {
 		stride: max(1, keys/sampledKeys),
 		keys:   make([]sampledKey, min(sampledKeys, keys)),
 	}
-	if period := c.Large.period(); period > 0 && s.stride%period == 0 {
-		s.stride-- // otherwise all sampled keys would be large
+	if layout := c.sizeLayout(); len(layout) > 1 {
+		if part, _ := layout.locate(s.stride); part == 0 {
+			s.stride-- // otherwise all sampled keys could have the rarest size
+		}
 	}
 	for i := range s.keys {
 		s.keys[i].accesses = make([]Access, MaxAccesses)

@@ -175,6 +175,6 @@ func TestSlicesLeaveNoGapsBetweenInserts(t *testing.T) {
 		}
 		assert.Zero(t, store.missing)
 		assert.Zero(t, store.repeated)
-		assert.Equal(t, store.endOfInserts(t, c.Keys), s.workloads[0].withInserted(c.Keys))
+		assert.Equal(t, store.endOfInserts(t, c.Keys), s.workloads[0].withInserted(0))
 	})
 }

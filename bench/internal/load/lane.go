@@ -5,66 +5,94 @@ import (
 	"time"
 )
 
-// maxQueueDelay limits the queue that added clients may build up inside the target.
-const maxQueueDelay = time.Second
+const (
+	// maxQueueDelay limits the queue that added clients may build up inside the target.
+	maxQueueDelay = time.Second
+	// minLaneClients is the number of clients that a lane with a limit always may have, so that a rare
+	// operation does not have to wait for the one before it.
+	minLaneClients = 2
+)
 
-// growth decides when an open loop adds a client: whenever its last free client begins to send, so
-// that the next operation finds one. Its times count from the start of the load. It is safe for
-// concurrent use.
-type growth struct {
-	limit   int64 // Config.MaxClients, or 0 in a closed loop
+// A lane is a group of the clients of an open loop, with the operations that only they send. It adds
+// a client whenever its last free one begins to send, so that the next operation finds one. Its times
+// count from the start of the load. It is safe for concurrent use.
+type lane struct {
+	pacer
+
+	limit   int64 // of clients, or 0 if their number is fixed
 	clients atomic.Int64
 	free    atomic.Int64 // the clients that have no operation in flight
-	// start starts the client with the given number in the background.
-	start func(client int)
 
 	acknowledged  atomic.Int64
 	firstResponse atomic.Int64 // the time of the first acknowledgment, or 0
 }
 
-func (g *growth) init(cfg *Config, start func(client int)) {
-	if cfg.isOpenLoop() {
-		g.limit = int64(cfg.MaxClients)
+// newLanes returns the lanes of a load, without any clients. A closed loop has none. An open loop that
+// may add clients has one for each type of operation, or else puts that wait for a stalled disk would
+// take all clients from the gets. A fixed number of clients share all operations.
+func newLanes(c *Config) (lanes []*lane) {
+	if !c.isOpenLoop() {
+		return nil
 	}
-	g.clients.Store(int64(cfg.Clients))
-	g.free.Store(int64(cfg.Clients))
-	g.start = start
+	schedules := newSchedules(c)
+	if c.MaxClients == 0 {
+		return []*lane{{pacer: pacer{schedules: schedules}}}
+	}
+	for _, s := range schedules {
+		lanes = append(lanes, &lane{pacer: pacer{schedules: []*schedule{s}}, limit: int64(c.MaxClients)})
+	}
+	return lanes
 }
 
-// beginOperation notes that a client is no longer free, and adds one if it was the last.
-func (g *growth) beginOperation(now time.Duration) {
-	if g.limit == 0 || g.free.Add(-1) > 0 {
-		return
-	}
-	for n := g.clients.Load(); n < g.limit && !g.isSaturated(n, now); n = g.clients.Load() {
-		if g.clients.CompareAndSwap(n, n+1) {
-			g.free.Add(1)
-			g.start(int(n))
-			return
+// dealLanes returns the lane of each client with which a load begins, or nil for each in a closed loop.
+// These are more than the given clients if a lane would have none otherwise.
+func dealLanes(lanes []*lane, clients int) []*lane {
+	dealt := make([]*lane, max(clients, len(lanes)))
+	for i, l := range lanes {
+		for client := i; client < len(dealt); client += len(lanes) {
+			dealt[client] = l
+			l.clients.Add(1)
+			l.free.Add(1)
 		}
 	}
+	return dealt
+}
+
+// beginOperation notes that a client is no longer free. If it was the last, and the lane has room for
+// another, the caller must start that one.
+func (l *lane) beginOperation(now time.Duration) (needsClient bool) {
+	if l.limit == 0 || l.free.Add(-1) > 0 {
+		return false
+	}
+	for n := l.clients.Load(); n < l.limit && !l.isSaturated(n, now); n = l.clients.Load() {
+		if l.clients.CompareAndSwap(n, n+1) {
+			l.free.Add(1)
+			return true
+		}
+	}
+	return false
 }
 
 // isSaturated reports whether the operations of so many clients would queue in the target for more
 // than maxQueueDelay, by Little's law and the throughput so far. More clients would then only move
 // the backlog into the target, where the load can drop it neither after the warm-up nor after the
 // window.
-func (g *growth) isSaturated(clients int64, now time.Duration) bool {
-	unloadedLatency := time.Duration(g.firstResponse.Load())
-	if unloadedLatency == 0 {
+func (l *lane) isSaturated(clients int64, now time.Duration) bool {
+	unloadedLatency := time.Duration(l.firstResponse.Load())
+	if unloadedLatency == 0 || clients < minLaneClients {
 		return false
 	}
-	timePerOperation := (now - unloadedLatency) / time.Duration(max(1, g.acknowledged.Load()))
+	timePerOperation := (now - unloadedLatency) / time.Duration(max(1, l.acknowledged.Load()))
 	return time.Duration(clients)*timePerOperation > unloadedLatency+maxQueueDelay
 }
 
 // endOperation notes that a client is free again, because its operation has ended with err.
-func (g *growth) endOperation(now time.Duration, err error) {
-	if g.limit == 0 {
+func (l *lane) endOperation(now time.Duration, err error) {
+	if l.limit == 0 {
 		return
 	}
-	g.free.Add(1)
-	if err == nil && g.acknowledged.Add(1) == 1 {
-		g.firstResponse.Store(int64(now))
+	l.free.Add(1)
+	if err == nil && l.acknowledged.Add(1) == 1 {
+		l.firstResponse.Store(int64(now))
 	}
 }

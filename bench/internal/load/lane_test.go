@@ -84,3 +84,46 @@ func TestClosedLoopAddsNoClients(t *testing.T) {
 	c.MaxClients = 2 * c.Clients
 	assert.Equal(t, c.Clients, runInFakeTime(t, c, fixedLatency(100*time.Millisecond)).Plan.Clients)
 }
+
+// One type of operation stalls for longer than its clients can bridge.
+func TestNoTypeWaitsForAnother(t *testing.T) {
+	for _, stalled := range []Class{SmallPut, SmallGet, RangeScan, Insert, ReadModifyWrite} {
+		c := testPlan()
+		c.Clients = 2
+		c.MaxClients = 10
+		c.Rate = 200
+		c.Arrivals = Random
+		c.ReadRatio, c.ScanRatio, c.InsertRatio, c.RMWRatio = 0.2, 0.2, 0.2, 0.2
+		c.ScanLength = ScanLength{Min: 1, Max: 1}
+		c.Duration = 3 * time.Second
+		synctest.Test(t, func(t *testing.T) {
+			r, err := Run(t.Context(), c, newFakeTarget(func(ctx context.Context, since time.Duration, op *Op) Result {
+				if op.class() == stalled && since > time.Second {
+					return sleep(ctx, 2*time.Second)
+				}
+				return sleep(ctx, time.Millisecond)
+			}), Hooks{})
+			require.NoError(t, err)
+			assert.LessOrEqual(t, r.Plan.Clients, c.PeakClients())
+			for _, class := range []Class{SmallPut, SmallGet, RangeScan, Insert} {
+				if class != stalled {
+					assert.Less(t, time.Duration(r.Response(class).Max()), 2*time.Millisecond, "class %d behind %d", class, stalled)
+					assert.InEpsilon(t, 120, r.Response(class).TotalCount(), 0.25)
+				}
+			}
+		})
+	}
+}
+
+// In virtual time, the clients send 4,000 of these 100 million ops/s.
+func TestImpossibleRateIsAnOverload(t *testing.T) {
+	c := testPlan()
+	c.Rate = 1e8
+	c.Warmup = time.Second
+	c.Duration = 100 * time.Millisecond
+	c.BacklogTimeout = 100 * time.Millisecond
+	r := runInFakeTime(t, c, fixedLatency(time.Millisecond))
+	assert.True(t, r.Overloaded)
+	assert.InEpsilon(t, 4000, r.OpsPerSecond(), 0.01)
+	assert.InEpsilon(t, 1e7, r.Operations+r.Backlog, 1e-6)
+}

@@ -20,23 +20,19 @@ type Measurement struct {
 	// Shortfall is what a counted window lacked, or else the warm-up. It is nil if neither lacked
 	// anything.
 	Shortfall *Shortfall
-	// DrainTime is the time from End to the completion of the last counted operation. It is 0 in a
-	// closed loop.
-	DrainTime time.Duration
 	// MaxOverrun is, for each Class, the highest latency among the operations of a closed loop that
 	// were in flight at the end of the window and acknowledged later. These operations are not in
 	// the histograms. After an interrupt, it is how long the operations in flight had waited.
 	MaxOverrun [numClasses]time.Duration
-	// ThroughputUnknown reports that the operations of a closed loop have outlasted the window.
+	// ThroughputUnknown reports that the window was too short for the slowest operations or the rarest size.
 	ThroughputUnknown bool
 
 	// Operations is the number of counted operations that were acknowledged.
 	Operations uint64
-	// EdgeOperations is what prorating the operations that cross an edge of the window adds to
-	// Operations. It may be negative, and is 0 unless Run has completed a window with Operations.
-	EdgeOperations float64
-	// EdgeOperationsByClass is the same for each Class on its own, so its sum may differ a little.
-	EdgeOperationsByClass [numClasses]float64
+	// EdgeOperations is, for each Class, by how much the work done in the window exceeds its Operations;
+	// see "Throughput" in the package comment. It may be negative, and is 0 unless Run has completed a
+	// window with Operations.
+	EdgeOperations [numClasses]float64
 	// Gets is the number of gets among the Operations, including those of read-modify-writes.
 	Gets uint64
 	// NotFound is the number of these gets that did not find their key.
@@ -46,7 +42,7 @@ type Measurement struct {
 	// EmptyScans is the number of these scans that read nothing, not even the key that they started at.
 	EmptyScans uint64
 	// ValueBytes is the total size of the values that the Operations wrote or read. Each scanned key
-	// counts with the mean size.
+	// counts with its expected size.
 	ValueBytes uint64
 	// EdgeBytes is to ValueBytes what EdgeOperations is to Operations.
 	EdgeBytes float64
@@ -179,11 +175,18 @@ func (r *Measurement) Lag() *Histogram {
 // Window returns the length of the measurement window.
 func (r *Measurement) Window() time.Duration { return r.End.Sub(r.Start) }
 
-// OpsPerSecond returns the throughput of acknowledged operations over the window and the drain. An
-// overloaded open loop therefore reports the throughput of the target, not the offered load. It
-// returns 0 with ThroughputUnknown.
-func (r *Measurement) OpsPerSecond() float64 {
-	return r.perSecond(float64(r.Operations) + r.EdgeOperations)
+// OpsPerSecond returns the throughput of acknowledged operations during the window. An overloaded
+// open loop therefore reports the throughput of the target, not the offered load. It returns 0 with
+// ThroughputUnknown.
+func (r *Measurement) OpsPerSecond() float64 { return r.perSecond(r.operationsDone()) }
+
+// operationsDone returns the work of the window in operations.
+func (r *Measurement) operationsDone() float64 {
+	done := float64(r.Operations)
+	for _, n := range r.EdgeOperations {
+		done += n
+	}
+	return done
 }
 
 // BytesPerSecond is like OpsPerSecond for the bytes of their values.
@@ -195,7 +198,30 @@ func (r *Measurement) perSecond(work float64) float64 {
 	if r.ThroughputUnknown {
 		return 0
 	}
-	return work / max(r.Window()+r.DrainTime, time.Nanosecond).Seconds()
+	return work / max(r.Window(), time.Nanosecond).Seconds()
+}
+
+// missesSizeMix reports whether the target has limited the throughput of a window whose values were,
+// by chance, far smaller or larger than those of the load. That throughput belongs to another load.
+func (r *Measurement) missesSizeMix() bool {
+	const maxSizeFactor = 2
+	c := &r.Plan.Config
+	offered := float64(r.Operations + r.Errors + r.Unfinished + r.Backlog)
+	keptUp := c.isOpenLoop() && rateTolerance*r.operationsDone() >= offered
+	if keptUp || c.SizeCount() == 1 || c.ScanRatio > 0 { // the bytes of a scan do not follow the shares
+		return false
+	}
+	expected := r.operationsDone() * (1 + c.RMWRatio) * c.MeanValueSize()
+	bytes := float64(r.ValueBytes) + r.EdgeBytes
+	return bytes > maxSizeFactor*expected || expected > maxSizeFactor*bytes
+}
+
+// SufficientWindow estimates the length of a window that would not have ThroughputUnknown. The
+// measurement must have Operations.
+func (r *Measurement) SufficientWindow() time.Duration {
+	t := tally{elapsed: r.Window()}
+	forRarest := t.timeFor(float64(r.Operations)*r.Plan.rarestShare(), minRare)
+	return max(forRarest, WindowLatencies*time.Duration(r.ServiceAll().Max()))
 }
 
 // merge returns a new histogram with the sum of the given classes.
@@ -240,7 +266,7 @@ func (r *Measurement) finish(rec *recorder) {
 	r.WarmupOperations = c.warmupOperations
 	r.ScannedKeys = c.scannedKeys
 	r.EmptyScans = c.emptyScans
-	r.ValueBytes = c.valueBytes + uint64(r.Plan.scannedBytes(c.scannedKeys))
+	r.ValueBytes = c.valueBytes
 	for _, class := range []Class{SmallGet, LargeGet, ReadModifyWrite} {
 		if h := c.response[class]; h != nil {
 			r.Gets += uint64(h.TotalCount())

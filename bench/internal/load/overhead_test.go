@@ -19,7 +19,7 @@ func TestRecordDoesNotAllocate(t *testing.T) {
 		latency := time.Microsecond
 		n := testing.AllocsPerRun(1000, func() {
 			took := timing{response: latency, service: latency / 2, lag: latency / 100}
-			shard.record(&Op{Kind: Get}, &Result{ModRevision: 1, Found: true}, &took)
+			shard.record(&Op{Kind: Get}, &Result{ModRevision: 1, Found: true}, 0, &took)
 			latency = latency * 11 / 10 % time.Minute
 		})
 		assert.Zero(t, n, "rate %v: %v allocations per operation", rate, n)
@@ -110,7 +110,7 @@ func BenchmarkInterval(b *testing.B) {
 	}
 	for b.Loop() {
 		for i := range 1000 {
-			s.recorder.shard(i).record(&Op{}, &Result{}, &timing{response: time.Duration(1+i) * 3 * time.Microsecond})
+			s.recorder.shard(i).record(&Op{}, &Result{}, 0, &timing{response: time.Duration(1+i) * 3 * time.Microsecond})
 		}
 		s.endInterval(Interval{Length: time.Second})
 	}

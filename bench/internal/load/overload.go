@@ -58,7 +58,7 @@ func (b *delayBucket) add(other delayBucket) {
 	b.minResponse = min(b.minResponse, other.minResponse)
 }
 
-// add records an operation that was due at an offset into the window. size is that of its key's value.
+// add records an operation that was due at an offset into the window. size is that of its value.
 func (s *delaySeries) add(class Class, size int, due, response time.Duration) {
 	operation := delayBucket{
 		count:       1,
@@ -187,7 +187,7 @@ type nominalLoad struct {
 
 func newNominalLoad(c *Config) *nominalLoad {
 	load := &nominalLoad{}
-	small := c.meanSmallSize()
+	small := c.SmallSizes().Mean()
 	for class, share := range c.classShares() {
 		load.rates[class] = share * c.Rate
 		load.sizes[class] = small

@@ -13,18 +13,13 @@ import (
 // the order in which they are due.
 func seriesOf(c *Config, window time.Duration, respond func(due time.Duration, large bool) time.Duration) *delaySeries {
 	s := &delaySeries{}
+	layout := c.sizeLayout()
 	p := newPacer(c)
 	for due, a := p.claim(); due < window; due, a = p.claim() {
-		s.add(classOf(Put, a.large), sizeOf(c, a.large), due, respond(due, a.large))
+		part := layout[a.part]
+		s.add(classOf(Put, part.isLarge), int(part.Max), due, respond(due, part.isLarge))
 	}
 	return s
-}
-
-func sizeOf(c *Config, large bool) int {
-	if large {
-		return c.Large.Size
-	}
-	return c.ValueSize
 }
 
 // queue is a server that takes one operation at a time.

@@ -14,6 +14,8 @@ import (
 	"pgregory.net/rapid"
 )
 
+func newPacer(c *Config) *pacer { return &pacer{schedules: newSchedules(c)} }
+
 func newEvenPacer(rate float64) *pacer { return newPacer(&Config{Rate: rate}) }
 
 // claimAll returns the due times of the next n operations of a schedule.
@@ -32,7 +34,7 @@ func TestScheduleIsNeverRebased(t *testing.T) {
 	}
 }
 
-func TestCountDue(t *testing.T) {
+func TestSkippedOperationsAreCounted(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c := &Config{
 			Rate:     rapid.Float64Range(0.5, 1e5).Draw(t, "rate"),
@@ -47,15 +49,38 @@ func TestCountDue(t *testing.T) {
 				want++
 			}
 		}
-		require.Equal(t, want, c.countDue(from, to))
+		p = newPacer(c)
+		p.skipUntil(from)
+		require.Equal(t, want, p.skipUntil(to)[SmallPut])
 	})
+}
+
+// Skipping these operations one by one would take hours.
+func TestFarBacklogIsSkippedAtOnce(t *testing.T) {
+	for _, arrivals := range []string{Random, Even} {
+		p := newPacer(&Config{Rate: 1e9, ReadRatio: 0.25, Arrivals: arrivals})
+		skipped := p.skipUntil(1000 * time.Second)
+		assert.InEpsilon(t, 250e9, skipped[SmallGet], 1e-6)
+		assert.InEpsilon(t, 750e9, skipped[SmallPut], 1e-6)
+		due, _ := p.claim()
+		assert.InDelta(t, 1000*time.Second, due, float64(time.Microsecond))
+	}
+}
+
+func TestEvenArrivalsOfTwoTypesTakeTurns(t *testing.T) {
+	p := newPacer(&Config{Rate: 250, ReadRatio: 0.5})
+	for i := range 10 {
+		due, a := p.claim()
+		assert.Equal(t, time.Duration(i)*4*time.Millisecond, due)
+		assert.Equal(t, []Class{SmallGet, SmallPut}[i%2], a.opType)
+	}
 }
 
 // TestRandomArrivals checks that the number of arrivals per interval has the mean that the rate
 // prescribes and, as in a Poisson distribution, a variance equal to that mean.
 func TestRandomArrivals(t *testing.T) {
 	due := make([]float64, 2000) // arrivals per 10 ms
-	for _, at := range claimAll(newPacer(&Config{Rate: 1000, Arrivals: Random, Seed: 1}), 20_000) {
+	for _, at := range claimAll(newPacer(&Config{Rate: 1000, ReadRatio: 0.3, Arrivals: Random, Seed: 1}), 20_000) {
 		due[min(int(at/(10*time.Millisecond)), len(due)-1)]++
 	}
 	mean, variance := stat.MeanVariance(due[:1900], nil)

@@ -22,12 +22,12 @@ type Pool struct {
 	senders     []Sender
 	workloads   []*workload
 	recorder    *recorder
-	pacer       *pacer // nil in a closed loop
+	lanes       []*lane // nil in a closed loop
 	measurement *Measurement
 	interval    *counts                   // scratch space, reset after each interval
-	due         uint64                    // number of operations that are due in an open loop's window
+	unsent      [numClasses]atomic.Uint64 // by type: operations that were due in the window, but never sent
 	abandoned   [numClasses]atomic.Uint64 // operations that were sent but received no response
-	wasServing  atomic.Bool               // the target of an open loop was serving after the window
+	wasServing  atomic.Bool               // the target has recovered after the window
 
 	// Requests, if not nil, receives single operations. It must not change during a slice.
 	Requests *RequestLog
@@ -50,9 +50,7 @@ func NewPool(ctx context.Context, plan Plan, target Target) (*Pool, error) {
 		recorder:    newRecorder(&plan, runtime.GOMAXPROCS(0)),
 		measurement: &Measurement{Plan: plan, counts: newCounts(&plan.Config)},
 		interval:    newCounts(&plan.Config),
-	}
-	if plan.isOpenLoop() {
-		p.pacer = newPacer(&plan.Config)
+		lanes:       newLanes(&plan.Config),
 	}
 
 	p.ctx, p.cancel = context.WithCancelCause(ctx)
@@ -161,41 +159,25 @@ func (p *Pool) endInterval(iv Interval) Interval {
 func (p *Pool) Measurement() *Measurement {
 	r := p.measurement
 	p.recorder.swap(r.counts) // CountSlice leaves its counts in the recorder
-	if p.pacer != nil {
-		finished := r.counts.operations + r.counts.totalErrors()
-		r.Unfinished = p.due - min(p.due, finished)
-		if p.wasServing.Load() {
-			r.Backlog = r.Unfinished
-			for class := range numClasses {
-				r.Backlog -= min(r.Backlog, p.abandoned[class].Load())
-			}
-			r.Unfinished -= r.Backlog
-		}
-	}
 	r.finish(p.recorder)
 	r.FailedByClass = p.failedByClass()
 	return r
 }
 
 // failedByClass breaks the errors and the unfinished operations down by class. Operations that were
-// due but never sent have no class yet, so they are split according to the configured ratios.
+// due but never sent have only a type, so they are split by the ratio of large values.
 func (p *Pool) failedByClass() [numClasses]uint64 {
 	failed := p.measurement.counts.errorsByClass
-	unsent := p.measurement.Unfinished
-	for class := range numClasses {
-		abandoned := min(unsent, p.abandoned[class].Load())
-		failed[class] += abandoned
-		unsent -= abandoned
+	if p.measurement.Unfinished == 0 { // as after an interrupt
+		return failed
 	}
-
-	// Rounding the cumulative shares makes the parts add up to unsent.
-	var cumulativeShare float64
-	var assigned uint64
-	for class, share := range p.plan.classShares() {
-		cumulativeShare += share
-		cumulative := min(unsent, uint64(math.Round(cumulativeShare*float64(unsent))))
-		failed[class] += cumulative - assigned
-		assigned = cumulative
+	for class := range numClasses {
+		failed[class] += p.abandoned[class].Load() + p.unsent[class].Load()
+	}
+	for kind := range numKinds {
+		large := uint64(math.Round(p.plan.Large.ratio() * float64(p.unsent[classOf(kind, false)].Load())))
+		failed[classOf(kind, false)] -= large
+		failed[classOf(kind, true)] += large
 	}
 	return failed
 }

@@ -13,6 +13,7 @@ import (
 // ramp limits nothing.
 type ramp struct {
 	cfg       *Config
+	sizes     sizeLayout
 	keySize   int
 	roundTime time.Duration
 
@@ -42,7 +43,12 @@ func newRamp(ctx context.Context, cfg *Config, bulk Bulk, target Target) (*ramp,
 		return nil, err
 	}
 	// Even without a queue, a put may wait for the fsync or the RPC in progress, and then for its own.
-	r := &ramp{cfg: cfg, keySize: len(cfg.AppendKey(nil, 0)), roundTime: 2*latency + bulk.QueueDelay}
+	r := &ramp{
+		cfg:       cfg,
+		sizes:     cfg.sizeLayout(),
+		keySize:   len(cfg.AppendKey(nil, 0)),
+		roundTime: 2*latency + bulk.QueueDelay,
+	}
 	r.beginRound(1)
 	return r, nil
 }
@@ -59,7 +65,7 @@ func (r *ramp) beginRound(budget float64) {
 		return
 	}
 	for float64(r.bytes) < budget && r.pending < r.cfg.Clients {
-		r.bytes += r.keySize + r.cfg.ValueSizeOf(r.end)
+		r.bytes += r.keySize + r.sizes.sizeOf(r.end)
 		r.pending++
 		r.end++
 	}

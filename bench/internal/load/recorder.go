@@ -146,7 +146,7 @@ func newRecorder(p *Plan, shards int) *recorder {
 func (r *recorder) shard(client int) *shard { return &r.shards[client%len(r.shards)] }
 
 // record counts an operation that belongs to the window.
-func (s *shard) record(op *Op, result *Result, t *timing) {
+func (s *shard) record(op *Op, result *Result, bytes float64, t *timing) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	c := s.active
@@ -165,7 +165,7 @@ func (s *shard) record(op *Op, result *Result, t *timing) {
 	if c.service[class] != nil {
 		c.service[class].Record(t.service, 1)
 	}
-	c.valueBytes += valueBytes(op, result)
+	c.valueBytes += uint64(bytes)
 	switch {
 	case op.Kind == Put && !op.followsGet:
 	case op.Kind == Scan && result.Scanned == 0:
@@ -175,25 +175,6 @@ func (s *shard) record(op *Op, result *Result, t *timing) {
 	case !result.Found:
 		c.notFound++
 	}
-}
-
-// valueBytes returns the size of the values that an acknowledged operation wrote or got.
-func valueBytes(op *Op, result *Result) uint64 {
-	return uint64(len(op.Value) + len(result.Value))
-}
-
-// bytesOf returns an operation's part of Measurement.ValueBytes.
-func (c *Config) bytesOf(op *Op, result *Result) float64 {
-	return float64(valueBytes(op, result)) + c.scannedBytes(uint64(result.Scanned))
-}
-
-// scannedBytes returns the size of the values of so many scanned keys, each of which has the mean
-// size.
-func (c *Config) scannedBytes(keys uint64) float64 {
-	if keys == 0 { // the mean takes time to compute
-		return 0
-	}
-	return float64(keys) * c.SmallSizes().Mean()
 }
 
 // recordCompletion adds to the completions, if there is room.

@@ -31,8 +31,8 @@ func TestShardsMergeWithoutLoss(t *testing.T) {
 				service:  time.Duration(rapid.Int64Range(0, int64(MaxLatency)).Draw(t, "service")),
 				lag:      time.Duration(rapid.Int64Range(0, 1e6).Draw(t, "lag")),
 			}
-			(&shard{active: naive}).record(&op, &result, &took)
-			r.shard(rapid.IntRange(0, 9).Draw(t, "client")).record(&op, &result, &took)
+			(&shard{active: naive}).record(&op, &result, float64(len(op.Value)), &took)
+			r.shard(rapid.IntRange(0, 9).Draw(t, "client")).record(&op, &result, float64(len(op.Value)), &took)
 			if rapid.IntRange(0, 5).Draw(t, "swap") == 0 {
 				r.swap(interval)
 				total.add(interval)
@@ -108,7 +108,7 @@ func TestRecorderConcurrently(t *testing.T) {
 			op := Op{Kind: Put}
 			took := timing{response: time.Duration(i)}
 			for n := range operations {
-				r.shard(i).record(&op, &Result{}, &took)
+				r.shard(i).record(&op, &Result{}, float64(len(op.Value)), &took)
 				r.acknowledge(0, uint64(n*clients+i))
 			}
 		})

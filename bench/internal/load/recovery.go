@@ -100,7 +100,8 @@ func (c *client) probe(ctx context.Context) {
 		now := e.now()
 		o := operation{op: op, ready: now, due: now, start: now}
 		c.perform(ctx, &o)
-		e.logRequest(c.number, op, &o.result, o.start, o.end)
+		o.bytes = c.work.bytesOf(&o.result)
+		e.logRequest(c.number, &o)
 		c.noteCompletion(&o)
 		if o.result.Err != nil {
 			_ = timer.Sleep(ctx, probeInterval) // the loop checks ctx

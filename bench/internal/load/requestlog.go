@@ -48,27 +48,27 @@ func (l *RequestLog) Requests() (requests []Request, fullAt time.Time) {
 }
 
 // logRequest adds an operation that has ended to the pool's Requests, if that wants it.
-func (e *execution) logRequest(client int, op *Op, result *Result, start, end time.Duration) {
+func (e *execution) logRequest(client int, o *operation) {
 	l := e.Requests
 	if l == nil {
 		return
 	}
-	if from := l.from.Load(); from == nil || end < from.Sub(e.base) {
+	if from := l.from.Load(); from == nil || o.end < from.Sub(e.base) {
 		return
 	}
-	if fullAt := l.fullAt.Load(); fullAt != nil && start > fullAt.Sub(e.base) {
+	if fullAt := l.fullAt.Load(); fullAt != nil && o.start > fullAt.Sub(e.base) {
 		return
 	}
 	r := Request{
 		Client:   client,
-		Start:    e.base.Add(start),
-		End:      e.base.Add(end),
-		Class:    e.plan.classTags()[op.class()],
-		Bytes:    int(e.plan.bytesOf(op, result)),
-		LogIndex: result.LogIndex,
+		Start:    e.base.Add(o.start),
+		End:      e.base.Add(o.end),
+		Class:    e.plan.classTags()[o.op.class()],
+		Bytes:    int(o.bytes),
+		LogIndex: o.result.LogIndex,
 	}
-	if result.Err != nil {
-		r.Error = errorCode(result.Err).String()
+	if o.result.Err != nil {
+		r.Error = errorCode(o.result.Err).String()
 	}
 
 	l.mu.Lock()

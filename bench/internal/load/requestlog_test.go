@@ -14,12 +14,12 @@ func TestRequestLogKeepsWhatOverlapsItsStretch(t *testing.T) {
 	e := &execution{Pool: &Pool{Requests: &log}, base: at(0)}
 	put := &Op{Kind: Put, Value: make([]byte, 8)}
 
-	e.logRequest(0, put, &Result{}, 0, 1)
+	e.logRequest(0, &operation{op: put, bytes: 8, start: 0, end: 1})
 	log.Start(at(10), 1)
-	e.logRequest(0, put, &Result{}, 1, 9)
-	e.logRequest(0, put, &Result{LogIndex: 7}, 9, 20)
-	e.logRequest(0, put, &Result{}, 21, 30)
-	e.logRequest(1, put, &Result{Err: context.DeadlineExceeded}, 15, 90)
+	e.logRequest(0, &operation{op: put, bytes: 8, start: 1, end: 9})
+	e.logRequest(0, &operation{op: put, bytes: 8, start: 9, end: 20, result: Result{LogIndex: 7}})
+	e.logRequest(0, &operation{op: put, bytes: 8, start: 21, end: 30})
+	e.logRequest(1, &operation{op: put, bytes: 8, start: 15, end: 90, result: Result{Err: context.DeadlineExceeded}})
 
 	requests, fullAt := log.Requests()
 	assert.Equal(t, at(20), fullAt)

@@ -82,13 +82,13 @@ func Run(ctx context.Context, plan Plan, target Target, hooks Hooks) (*Measureme
 		onInterval(last)
 	}
 	r := s.Measurement()
-	if e.pacer != nil {
+	if e.plan.isOpenLoop() {
 		e.delays.judgeRate(r)
 	}
-	r.ThroughputUnknown = e.edges.outlast(r, &w)
 	if !r.Interrupted && r.Operations > 0 {
 		e.edges.prorate(r, &w)
 	}
+	r.ThroughputUnknown = e.edges.outlast(r, &w) || r.missesSizeMix()
 	for i := range r.Histories {
 		r.Histories[i].moveOrigin(w.start - e.origin)
 	}
@@ -137,7 +137,7 @@ func (e *execution) recordIntervals(
 			return start, err
 		}
 		end := min(start+interval, e.windowEnd())
-		if end == e.windowEnd() && e.pacer == nil {
+		if end == e.windowEnd() && !e.plan.isOpenLoop() {
 			break
 		}
 		remaining := min(counter.expectedEnd, e.windowEnd()) - end

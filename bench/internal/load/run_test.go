@@ -229,7 +229,6 @@ func TestClosedLoopHidesStall(t *testing.T) {
 		}
 		p99 := r.Response(SmallPut).ValueAtPercentile(99.8)
 		assert.True(t, isNear(p99, 10*time.Millisecond), "p99.8 %v", time.Duration(p99))
-		assert.Zero(t, r.DrainTime)
 	})
 }
 
@@ -321,11 +320,10 @@ func TestOverloadIsDrained(t *testing.T) {
 		r, err := Run(t.Context(), c, f, Hooks{})
 		require.NoError(t, err)
 		checkMeasurement(t, r, f)
-		if r.Operations != 2000 || r.Unfinished != 0 || r.DrainTime != 2*time.Second {
-			t.Errorf("%d operations, %d unfinished, drained for %v", r.Operations, r.Unfinished, r.DrainTime)
-		}
+		assert.EqualValues(t, 2000, r.Operations)
+		assert.Zero(t, r.Unfinished)
 		rate := r.OpsPerSecond()
-		assert.EqualValues(t, 500, rate, "%v ops/s", rate)
+		assert.InEpsilon(t, 500, rate, 1e-6)
 		last := r.Response(SmallPut).Max()
 		assert.True(t, isNear(last, 4*time.Second-1999*time.Millisecond), "the last took %v", time.Duration(last))
 		if last := r.Intervals[len(r.Intervals)-1]; !last.Drain || last.Operations == 0 {

@@ -28,9 +28,14 @@ type SizeMix []SizeRange
 type SizeRange struct {
 	// Min and Max are the smallest and the largest size. All sizes in between are equally common.
 	Min, Max setting.Size
-	// Weight determines the part's share of the keys, relative to the other parts. It is positive.
+	// Weight determines the part's share of the operations, relative to the other parts. It is positive.
 	Weight float64
 }
+
+func (r SizeRange) mean() float64 { return float64(r.Min+r.Max) / 2 }
+
+// at returns the size that lies at a fraction of the range, which must be at least 0 and below 1.
+func (r SizeRange) at(fraction float64) int { return int(r.Min) + int(fraction*float64(r.Max-r.Min+1)) }
 
 // FixedSize returns the mix that consists of one size.
 func FixedSize(size setting.Size) SizeMix { return SizeMix{{Min: size, Max: size, Weight: 1}} }
@@ -61,7 +66,7 @@ func (m SizeMix) Mean() float64 {
 	total := m.totalWeight()
 	mean := 0.0
 	for _, part := range m {
-		mean += part.Weight / total * float64(part.Min+part.Max) / 2
+		mean += part.Weight / total * part.mean()
 	}
 	return mean
 }
@@ -87,22 +92,6 @@ func (m SizeMix) totalWeight() float64 {
 		total += part.Weight
 	}
 	return total
-}
-
-// sizeOf returns the size of the value of the key with the given index. The mix must not be empty.
-//
-// The multiples of the golden ratio cover the unit interval more evenly than random numbers, so even
-// a few hundred keys have almost exactly the requested shares.
-func (m SizeMix) sizeOf(key int) int {
-	const goldenRatio = 0x9e3779b97f4a7c15 // its fractional part, times 2^64
-	position := unitInterval(uint64(key+1)*goldenRatio) * m.totalWeight()
-	for len(m) > 1 && position >= m[0].Weight {
-		position -= m[0].Weight
-		m = m[1:]
-	}
-	part := m[0]
-	offset := setting.Size(position / part.Weight * float64(part.Max-part.Min+1))
-	return int(min(part.Min+offset, part.Max))
 }
 
 // String returns the text form of the mix.

@@ -62,33 +62,29 @@ func TestSplitLarge(t *testing.T) {
 	}
 }
 
-func TestEachKeyKeepsItsSize(t *testing.T) {
+func TestKeysHaveTheSharesOfTheirSizes(t *testing.T) {
 	c := testConfig()
-	c.KeyDistribution = Sequential
 	c.ValueSizes = parseMix(t, "10:80+100-199:19+40KiB:1")
-	for _, work := range newWorkloads(&c)[:2] {
-		var small, medium, large, total int
-		for range c.Keys {
-			op := work.next()
-			size := len(op.Value)
-			require.Equal(t, c.ValueSizeOf(indexOfKey(op.Key)), size)
-			total += size
-			switch {
-			case size == 10:
-				small++
-			case size >= 100 && size <= 199:
-				medium += size
-			case size == 40<<10:
-				large++
-			default:
-				t.Fatalf("size %d is not part of the mix", size)
-			}
+	layout := c.sizeLayout()
+	var small, medium, large, total int
+	for key := range c.Keys {
+		size := layout.sizeOf(key)
+		total += size
+		switch {
+		case size == 10:
+			small++
+		case size >= 100 && size <= 199:
+			medium += size
+		case size == 40<<10:
+			large++
+		default:
+			t.Fatalf("size %d is not part of the mix", size)
 		}
-		assert.InDelta(t, 800, small, 2)
-		assert.InEpsilon(t, 190*149.5, medium, 0.02)
-		assert.InDelta(t, 10, large, 1)
-		assert.InEpsilon(t, c.ValueSizes.Mean(), float64(total)/float64(c.Keys), 0.1)
 	}
+	assert.InDelta(t, 800, small, 1)
+	assert.InEpsilon(t, 190*149.5, medium, 0.02)
+	assert.Equal(t, 10, large)
+	assert.InEpsilon(t, float64(c.DataSize(c.Keys)), total, 0.001)
 }
 
 // A remote load generator receives its configuration as JSON.

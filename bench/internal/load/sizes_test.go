@@ -3,6 +3,7 @@ package load
 import (
 	"bytes"
 	"context"
+	"math"
 	"slices"
 	"sync"
 	"testing"
@@ -11,6 +12,10 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"gonum.org/v1/gonum/stat"
+	"pgregory.net/rapid"
+
+	"raftlab/kv/setting"
 )
 
 const testLargeSize = 4096
@@ -21,34 +26,106 @@ func configWithLargeValues(ratio float64) Config {
 	return c
 }
 
-// The ratio holds for any number of keys, every key is used, and each key has one size.
-func TestLargeValueRatio(t *testing.T) {
-	const operations = 20_000
-	for _, distribution := range []string{Uniform, Sequential} {
-		for _, keys := range []int{2, 7, 101} {
-			for _, ratio := range []float64{0, 0.01, 0.3, 0.8} {
-				c := configWithLargeValues(ratio)
-				c.Keys = keys
-				c.KeyDistribution = distribution
-				work := newWorkloads(&c)[1]
-				sizes := map[int]int{} // by key index
-				large := 0.0
-				for range operations {
-					op := work.next()
-					want := c.ValueSize
-					if c.ValueSizeOf(c.KeyIndex(op.Key)) == testLargeSize {
-						want = testLargeSize
-						large++
-					}
-					if len(op.Value) != want || op.Large != (want == testLargeSize) || work.keyIndex >= keys {
-						t.Fatalf("%+v: key %s has %d bytes, and Large is %v", c, op.Key, len(op.Value), op.Large)
-					}
-					sizes[work.keyIndex] = len(op.Value)
-				}
-				assert.InDelta(t, ratio, large/operations, ratio/5, "%+v", c)
-				assert.Len(t, sizes, keys, "%+v", c)
-			}
+// Every size has its share of the operations of each type, whatever the keys are.
+func TestEverySizeHasItsShare(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		c := testConfig()
+		shares := map[int]float64{} // by size
+		for size := range rapid.IntRange(1, 4).Draw(t, "sizes") {
+			weight := rapid.Float64Range(1, 100).Draw(t, "weight")
+			c.ValueSizes = append(c.ValueSizes, SizeRange{Min: setting.Size(size), Max: setting.Size(size), Weight: weight})
 		}
+		c.Large = LargeValues{Size: 9, Ratio: rapid.SampledFrom([]float64{0, 0.01, 0.8, 1}).Draw(t, "ratio")}
+		shares[c.Large.Size] = c.Large.Ratio
+		for _, part := range c.ValueSizes {
+			shares[int(part.Max)] = (1 - c.Large.Ratio) * part.Weight / c.ValueSizes.totalWeight()
+		}
+		c.ReadRatio = rapid.SampledFrom([]float64{0, 0.5, 1}).Draw(t, "reads")
+		minKeys := 1
+		if c.Reads() {
+			minKeys = c.SizeCount()
+		}
+		c.Keys = rapid.IntRange(minKeys, 300).Draw(t, "keys")
+		c.KeyDistribution = rapid.SampledFrom(allDistributions).Draw(t, "distribution")
+		c.Arrivals = rapid.SampledFrom([]string{Random, Even, "closed loop"}).Draw(t, "arrivals")
+		c.Rate = 1000
+
+		const operations = 2000
+		work := newWorkloads(&c)[1]
+		arrivals := newPacer(&c)
+		counts := map[int]float64{}
+		for range operations {
+			var op *Op
+			if c.Arrivals == "closed loop" {
+				op = work.next()
+			} else {
+				_, a := arrivals.claim()
+				op = work.nextFor(a)
+			}
+			size := work.layout.sizeOf(work.keyIndex)
+			if op.Kind == Put && c.Keys < c.SizeCount() {
+				size = len(op.Value)
+			}
+			if work.keyIndex >= c.Keys || op.Kind == Put && len(op.Value) != size || op.Large != (size == c.Large.Size) {
+				t.Fatalf("key %s has %d bytes, and Large is %v", op.Key, len(op.Value), op.Large)
+			}
+			counts[size]++
+		}
+		for size, share := range shares { // the tolerance is five standard deviations of independent draws
+			require.InDelta(t, share*operations, counts[size], 5*math.Sqrt(share*(1-share)*operations)+1e-6, "size %d", size)
+		}
+	})
+}
+
+func TestLayoutDealsEveryNumberOnce(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		var c Config
+		for _, weight := range rapid.SliceOfN(rapid.Float64Range(1e-9, 1), 1, 6).Draw(t, "weights") {
+			c.ValueSizes = append(c.ValueSizes, SizeRange{Weight: weight})
+		}
+		layout := c.sizeLayout()
+		for part := range layout {
+			require.Equal(t, part, layout.number(part, 0), "each size has one of the first keys")
+		}
+		number := rapid.IntRange(0, 9_999_999_999).Draw(t, "number")
+		part, position := layout.locate(number)
+		require.Equal(t, number, layout.number(part, position))
+		require.Equal(t, position, layout.count(part, number))
+		require.Equal(t, position+1, layout.count(part, number+1))
+	})
+}
+
+// Even a single key gets the whole range from puts, and gets find its mean in any odd number of keys.
+func TestRangeHasItsMeanWithFewKeys(t *testing.T) {
+	c := testConfig()
+	c.ValueSizes = parseMix(t, "0-1000")
+	c.Keys = 1
+	work := newWorkloads(&c)[0]
+	var written []float64
+	for range 2000 {
+		written = append(written, float64(len(work.next().Value)))
+	}
+	mean, deviation := stat.MeanStdDev(written, nil)
+	assert.InEpsilon(t, 500, mean, 0.05)
+	assert.InEpsilon(t, 1000/math.Sqrt(12), deviation, 0.05)
+
+	for _, keys := range []int{1, 3, 9} {
+		total := 0
+		for key := range keys {
+			total += work.layout.sizeOf(key)
+		}
+		assert.InEpsilon(t, 500*keys, total, 0.01)
+	}
+}
+
+// Only the first of these keys is large.
+func TestScanCountsTheSizesOfItsKeys(t *testing.T) {
+	c := testConfig()
+	c.ValueSizes = parseMix(t, "10:999+1MB:1")
+	work := newWorkloads(&c)[0]
+	for start, want := range map[int]float64{0: 1e6 + 40, 1: 50} {
+		work.create(Scan, start)
+		assert.InDelta(t, want, work.bytesOf(&Result{Scanned: 5}), 0)
 	}
 }
 
@@ -59,16 +136,16 @@ func TestLargeValuesDoNotAllocate(t *testing.T) {
 	workloads := newWorkloads(&c)
 	allocs := testing.AllocsPerRun(10, func() {
 		for _, work := range workloads {
-			work.nextOfSize(true)
-			work.nextOfSize(false)
+			work.nextOf(SmallPut, 0)
+			work.nextOf(SmallPut, 1)
 		}
 	})
 	assert.Zero(t, allocs)
-	assert.Len(t, workloads[0].largeBuffers.free, 1)
+	assert.Len(t, workloads[0].buffers[0].free, 1)
 
-	first := workloads[0].nextOfSize(true)
+	first := workloads[0].nextOf(SmallPut, 0)
 	value := slices.Clone(first.Value)
-	workloads[1].nextOfSize(true)
+	workloads[1].nextOf(SmallPut, 0)
 	assert.Equal(t, value, first.Value, "a value in flight was overwritten")
 }
 
@@ -88,7 +165,7 @@ func TestPreloadWritesBothSizes(t *testing.T) {
 	err := WriteKeys(t.Context(), c, Bulk{}, target, Put)
 	require.NoError(t, err)
 	assert.ElementsMatch(t, []string{"k/0000000000000000", "k/0000000000000100", "k/0000000000000200"}, largeKeys)
-	assert.Equal(t, len(largeKeys), c.Large.Keys(c.Keys))
+	assert.EqualValues(t, 3*testLargeSize+247*c.ValueSize, c.DataSize(c.Keys))
 }
 
 // An open loop sends its large operations at the same times to a fast and to a slow target.
@@ -128,7 +205,7 @@ func TestClassesAreRecordedSeparately(t *testing.T) {
 		c.ReadRatio = 0.5
 		latency := func(class Class) time.Duration { return time.Duration(1+class) * time.Millisecond }
 		target := newFakeTarget(func(ctx context.Context, _ time.Duration, op *Op) Result {
-			return sleep(ctx, latency(classOf(op.Kind, c.ValueSizeOf(c.KeyIndex(op.Key)) == testLargeSize)))
+			return sleep(ctx, latency(classOf(op.Kind, c.sizeLayout().sizeOf(c.KeyIndex(op.Key)) == testLargeSize)))
 		})
 		r, err := Run(t.Context(), c, target, Hooks{})
 		require.NoError(t, err)
@@ -156,7 +233,7 @@ func TestSampledKeysHaveBothSizes(t *testing.T) {
 	sampled := map[bool]bool{}
 	for key := range c.Keys {
 		if s.begin(key, 0) != nil {
-			sampled[c.ValueSizeOf(key) == testLargeSize] = true
+			sampled[c.sizeLayout().sizeOf(key) == testLargeSize] = true
 		}
 	}
 	assert.Len(t, sampled, 2)
@@ -166,10 +243,4 @@ func TestFewKeysWithLargeValuesAreAllSampled(t *testing.T) {
 	c := Plan{Config: configWithLargeValues(0.5), Duration: time.Second, SampledKeys: 64}
 	c.Keys = 4
 	assert.Len(t, runInFakeTime(t, c, fixedLatency(100*time.Millisecond)).Histories, c.Keys)
-}
-
-func TestSingleKeyIsLarge(t *testing.T) {
-	c := configWithLargeValues(0.01)
-	c.Keys = 1
-	assert.Len(t, newWorkloads(&c)[0].next().Value, testLargeSize)
 }

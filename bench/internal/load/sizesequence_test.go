@@ -14,11 +14,12 @@ import (
 
 func TestEachBlockHasItsShareOfLargeOperations(t *testing.T) {
 	for _, ratio := range []float64{0.01, 0.03, 0.7, 1} {
-		s := newLargeSequence(&Config{Seed: 1, Large: LargeValues{Size: 1, Ratio: ratio}})
+		d := blockDraw{ratio: ratio}
+		random := rand.New(rand.NewPCG(1, 1))
 		drawn, large := 0.0, 0.0
 		for _, want := range []float64{8, 24, 72, 216} {
 			for ; drawn < math.Round(want/ratio); drawn++ {
-				if s.next() {
+				if d.next(random) {
 					large++
 				}
 			}
@@ -76,7 +77,9 @@ func TestBlocksKeepTheTailOfALongRun(t *testing.T) {
 		return func() bool { return random.Float64() < ratio }
 	})
 	inBlocks := meanP99(func(seed uint64) func() bool {
-		return newLargeSequence(&Config{Seed: seed, Large: LargeValues{Size: 1, Ratio: ratio}}).next
+		c := configWithLargeValues(ratio)
+		sizes := newSizeSequence(c.sizeLayout(), seed, SmallPut)
+		return func() bool { return sizes.next() == 0 }
 	})
 	t.Logf("the mean p99 is %.2f s, and %.2f s with independent draws", inBlocks, independent)
 	assert.InEpsilon(t, independent, inBlocks, 0.1)

@@ -20,7 +20,7 @@ type stagger struct {
 
 // staggerPause returns the pause of a client whose first operation has lasted from start to end.
 func (e *execution) staggerPause(client int, start, end time.Duration) time.Duration {
-	isInStep := e.pacer == nil && !e.isSlice && !e.plan.thinks() && e.plan.Clients > 1
+	isInStep := !e.plan.isOpenLoop() && !e.isSlice && !e.plan.thinks() && e.plan.Clients > 1
 	latency := end - start
 	// The client must have been back for a latency when the window begins.
 	room := min(e.plan.maxWarmup()+e.plan.ExtraWarmup, e.windowStart()) - end - latency

@@ -1,7 +1,6 @@
 package load
 
 import (
-	"math/rand/v2"
 	"testing"
 	"time"
 
@@ -19,20 +18,17 @@ func judgeLink(c Config, utilization float64, window time.Duration, seeds int) (
 	const warmup, roundTrip = time.Second, 50 * time.Millisecond
 	load := newNominalLoad(&c)
 	bytesPerSecond := (load.rates[SmallPut]*load.sizes[SmallPut] + load.rates[LargePut]*load.sizes[LargePut]) / utilization
+	layout := c.sizeLayout()
 	for seed := range uint64(seeds) {
 		c.Seed = seed
-		keys := rand.New(rand.NewPCG(seed, 2))
 		var link queue
 		series := &delaySeries{}
 		p := newPacer(&c)
 		for due, a := p.claim(); due < warmup+window; due, a = p.claim() {
-			size := sizeOf(&c, a.large)
-			if len(c.ValueSizes) > 0 {
-				size = c.ValueSizeOf(keys.IntN(c.Keys))
-			}
+			size := int(layout[a.part].Max)
 			response := link.serve(due, time.Duration(float64(size)/bytesPerSecond*float64(time.Second))) + roundTrip
 			if due >= warmup {
-				series.add(classOf(Put, a.large), size, due-warmup, response)
+				series.add(classOf(Put, layout[a.part].isLarge), size, due-warmup, response)
 			}
 		}
 		switch {
@@ -98,14 +94,6 @@ func TestBacklogAtTheEndIsInconclusive(t *testing.T) {
 		})
 		assert.Equal(t, want, s.showsSustained(newNominalLoad(c), window), stall)
 	}
-}
-
-func TestMeanSmallSizeFollowsTheKeys(t *testing.T) {
-	mix := SizeMix{{Min: 100, Max: 100, Weight: 99}, {Min: 1 << 20, Max: 2 << 20, Weight: 1}}
-	few := Config{ValueSizes: mix, Keys: 10, KeyDistribution: Uniform}
-	assert.InDelta(t, 100, few.meanSmallSize(), 0, "none of these keys has a large value")
-	many := Config{ValueSizes: mix, Keys: 1e6, KeyDistribution: Uniform}
-	assert.InEpsilon(t, mix.Mean(), many.meanSmallSize(), 0.01)
 }
 
 // One client sends for a second, and then has 100 ms for its backlog.

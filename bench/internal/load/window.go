@@ -58,6 +58,8 @@ type window struct{ start, end time.Duration }
 
 func (w *window) length() time.Duration { return w.end - w.start }
 
+func (w *window) contains(at time.Duration) bool { return w.start <= at && at < w.end }
+
 // share returns the fraction of the time from start to end that lies in the window.
 func (w *window) share(start, end time.Duration) float64 {
 	return float64(min(end, w.end)-max(start, w.start)) / float64(end-start)

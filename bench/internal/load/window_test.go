@@ -253,13 +253,13 @@ func TestBytesDoNotExceedTheLink(t *testing.T) {
 			c.BacklogTimeout = c.DrainTimeout
 			r := runInFakeTime(t, c, thinLink(false))
 			assert.LessOrEqual(t, r.BytesPerSecond(), 1.001e6, "seed %d, rate %v", seed, rate)
-			large := float64(r.Response(LargePut).TotalCount()) + r.EdgeOperationsByClass[LargePut]
+			large := float64(r.Response(LargePut).TotalCount()) + r.EdgeOperations[LargePut]
 			assert.LessOrEqual(t, r.perSecond(large*(1<<20)), 1.001e6, "seed %d, rate %v", seed, rate)
 		}
 	}
 }
 
-// The link spends nine tenths of the window and the drain on what the warm-up has left.
+// The link spends the whole window on what the warm-up has left.
 func TestBacklogOfTheWarmupDoesNotLowerThroughput(t *testing.T) {
 	c := testPlan()
 	c.Clients = 100
@@ -267,27 +267,35 @@ func TestBacklogOfTheWarmupDoesNotLowerThroughput(t *testing.T) {
 	c.Rate = 100
 	c.Arrivals = Even
 	c.Warmup = time.Second
-	c.Duration = 100 * time.Millisecond
+	c.Duration = 250 * time.Millisecond
 	c.DrainTimeout = time.Minute
 	r := runInFakeTime(t, c, thinLink(false))
 	assert.InEpsilon(t, 10, r.OpsPerSecond(), 0.01)
 	assert.InEpsilon(t, 1e6, r.BytesPerSecond(), 0.01)
+
+	c.Duration = 100 * time.Millisecond
+	assert.True(t, runInFakeTime(t, c, thinLink(false)).ThroughputUnknown, "one response shows no rate")
 }
 
 // While small values overtake, a large one gets less than the link. That must not pass for more
 // work at the start of a window that holds two of them.
 func TestOvertakingDoesNotDistortBytes(t *testing.T) {
+	// So short a window reports no throughput, because the small values get ahead of their share.
+	bytesPerSecond := func(c Plan) float64 {
+		r := runInFakeTime(t, c, thinLink(true))
+		return (float64(r.ValueBytes) + r.EdgeBytes) / r.Window().Seconds()
+	}
 	for seed := range uint64(3) {
 		c := mixedSizes(seed)
 		c.Duration = 2500 * time.Millisecond
-		assert.InEpsilon(t, 1e6, runInFakeTime(t, c, thinLink(true)).BytesPerSecond(), 0.015, seed)
+		assert.InEpsilon(t, 1e6, bytesPerSecond(c), 0.015, seed)
 	}
 
 	c := mixedSizes(0)
 	c.Duration = 2500 * time.Millisecond
 	c.Large = LargeValues{}
 	c.ValueSizes = parseMix(t, "256:99+1MiB:1")
-	assert.InEpsilon(t, 1e6, runInFakeTime(t, c, thinLink(true)).BytesPerSecond(), 0.015, "the same as a mix")
+	assert.InEpsilon(t, 1e6, bytesPerSecond(c), 0.015, "the same as a mix")
 }
 
 // The mean latency is low, because small values overtake. The large ones queue for longer than the

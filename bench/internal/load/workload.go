@@ -7,7 +7,7 @@ const maxOwnBufferSize = 32 << 10
 
 // workload generates the operations of one client. They depend only on the seed and the client's
 // number or, in an open loop, their place in the schedule. Only inserts, the keys that follow them, and
-// which client of a closed loop gets a large operation depend on the progress of all clients.
+// which client of a closed loop gets which size depend on the progress of all clients.
 // A workload is not safe for concurrent use.
 type workload struct {
 	*sharedState
@@ -19,37 +19,42 @@ type workload struct {
 	valueRand wyrand
 	keyZipf   zipf
 	scanZipf  zipf
-	// nextKey and nextLargeKey are the positions of the next key among those of its size, if the keys
-	// are sequential.
-	nextKey      int
-	nextLargeKey int
-
-	smallKeys       int
-	largeKeys       int
-	largePeriod     int // see LargeValues.period
-	largeBufferSize int
-	hashedKeys      bool
+	// nextKeys has, for each part of the layout, the position of the next of its keys, if they are sequential.
+	nextKeys   []int
+	hashedKeys bool
 
 	// The current operation, the index of its key, and the buffers that it refers to.
-	op         Op
-	keyIndex   int
-	key        []byte
-	value      []byte
-	largeValue []byte // borrowed from largeBuffers; nil unless the operation's value exceeds value
-	scanRange  Range
-	get        Op   // the first half of a read-modify-write
-	hasClaim   bool // the operation is an insert whose key is neither acknowledged nor released
+	op        Op
+	keyIndex  int
+	part      int // of the layout
+	size      int // of the value that it writes, or that it is expected to read
+	key       []byte
+	value     []byte
+	borrowed  []byte // from the buffers of its part; nil unless the operation's value exceeds value
+	scanRange Range
+	get       Op   // the first half of a read-modify-write
+	hasClaim  bool // the operation is an insert whose key is neither acknowledged nor released
 }
 
 // sharedState is what the workloads of all clients have in common. It is safe for concurrent use.
 type sharedState struct {
-	large        *largeSequence // for a closed loop
-	largeBuffers bufferPool
-	inserts      *insertSequence // nil if the load has no inserts
+	types   []typeShare
+	layout  sizeLayout
+	keys    []int                     // for each part of the layout, its number of keys before any inserts
+	buffers []bufferPool              // for each part of the layout
+	sizes   [numClasses]*sizeSequence // for each type of operation in a closed loop
+	inserts *insertSequence           // nil if the load has no inserts
 }
 
 func newSharedState(c *Config) *sharedState {
-	shared := &sharedState{large: newLargeSequence(c)}
+	layout := c.sizeLayout()
+	shared := &sharedState{types: c.types(), layout: layout, buffers: make([]bufferPool, len(layout))}
+	for part := range layout {
+		shared.keys = append(shared.keys, layout.count(part, c.Keys))
+	}
+	for _, t := range shared.types {
+		shared.sizes[t.class] = newSizeSequence(layout, c.Seed, t.class)
+	}
 	if c.InsertRatio > 0 {
 		shared.inserts = newInsertSequence(c.Keys)
 	}
@@ -67,22 +72,19 @@ func newWorkloads(c *Config) []*workload {
 }
 
 func newWorkload(c *Config, client int, shared *sharedState) *workload {
-	largeKeys := c.Large.Keys(c.Keys)
-	smallKeys := c.Keys - largeKeys
 	w := &workload{
-		sharedState:     shared,
-		cfg:             c,
-		smallKeys:       smallKeys,
-		largeKeys:       largeKeys,
-		largePeriod:     c.Large.period(),
-		largeBufferSize: max(c.Large.Size, int(c.ValueSizes.Max())),
-		hashedKeys:      c.KeyOrder == Hashed,
-		key:             c.AppendKey(nil, 0),
-		scanRange:       Range{End: c.endOfKeys()},
+		sharedState: shared,
+		cfg:         c,
+		nextKeys:    make([]int, len(shared.layout)),
+		hashedKeys:  c.KeyOrder == Hashed,
+		key:         c.AppendKey(nil, 0),
+		scanRange:   Range{End: c.endOfKeys()},
 	}
 	w.keyRand = rand.New(&w.keySource) //nolint:gosec // the workload must be reproducible
 	w.seed(client)
-	w.seek(client, 0)
+	for part := range w.layout {
+		w.seek(part, client, 0)
+	}
 	switch {
 	case !c.Writes():
 	case len(c.ValueSizes) > 0:
@@ -99,76 +101,65 @@ func (w *workload) seed(stream int) {
 	w.valueRand = newWyrand(w.cfg.Seed, uint64(2*stream+1))
 }
 
-// seek moves to the sequential keys that a client reaches after some steps. The clients are spread
-// evenly over the key space.
-func (w *workload) seek(client, steps int) {
-	position := func(keys int) int { return (client*keys/w.cfg.Clients + steps) % max(1, keys) }
-	w.nextKey = position(w.smallKeys)
-	w.nextLargeKey = position(w.largeKeys)
+// seek moves to the sequential key of a part that a client reaches after some steps. The clients are
+// spread evenly over the key space.
+func (w *workload) seek(part, client, steps int) {
+	keys := w.keys[part]
+	w.nextKeys[part] = (client*keys/w.cfg.Clients + steps) % max(1, keys)
 }
 
 // nextFor is like next for an open loop. Which client is free to send an operation depends on the
 // target, so the operation must not depend on the client, or two variants would get different requests.
 func (w *workload) nextFor(a arrival) *Op {
-	stream := -2 * (a.number + 1) // the clients of a preload have the streams from 0 up
-	if a.large {
-		stream++
-	}
-	w.seed(stream)
-	w.seek(a.number%w.cfg.Clients, a.number/w.cfg.Clients)
-	return w.nextOfSize(a.large)
+	id := (a.number*len(w.layout)+a.part)*int(numClasses) + int(a.opType)
+	w.seed(-1 - id) // the clients of a preload have the streams from 0 up
+	w.seek(a.part, a.number%w.cfg.Clients, a.number/w.cfg.Clients)
+	return w.nextOf(a.opType, a.part)
 }
 
 // next returns the client's next operation. It overwrites the previous one. Except for inserts, it
-// allocates only if the clients have never had as many large puts at once.
-func (w *workload) next() *Op { return w.nextOfSize(w.large.next()) }
-
-// nextOfSize is like next, but the caller decides whether the operation is large.
-func (w *workload) nextOfSize(large bool) *Op {
-	if !w.cfg.HasOnlyPutsAndGets() {
-		return w.nextOfAnyClass()
+// allocates only if the clients have never had as many large puts at once. The caller must call
+// finishInsert before it asks for another operation.
+func (w *workload) next() *Op {
+	types := w.types
+	if len(types) > 1 {
+		for draw := w.keyRand.Float64(); len(types) > 1 && draw >= types[0].share; types = types[1:] {
+			draw -= types[0].share
+		}
 	}
-	kind := Put
-	if ratio := w.cfg.ReadRatio; ratio == 1 || (ratio > 0 && w.keyRand.Float64() < ratio) {
-		kind = Get
-	}
-	switch {
-	case w.largeKeys == 0:
-		return w.set(kind, w.pick(&w.nextKey, w.smallKeys))
-	case large || w.smallKeys == 0:
-		return w.set(kind, w.pick(&w.nextLargeKey, w.largeKeys)*w.largePeriod)
-	}
-	position := w.pick(&w.nextKey, w.smallKeys)
-	largeKeysBefore := position/(w.largePeriod-1) + 1
-	return w.set(kind, position+largeKeysBefore)
+	opType := types[0].class
+	return w.nextOf(opType, w.sizes[opType].next())
 }
 
-// nextOfAnyClass is like next for a load with scans, inserts or read-modify-writes. The caller must
-// call finishInsert before it asks for another operation.
-func (w *workload) nextOfAnyClass() *Op {
-	c := w.cfg
-	draw := w.keyRand.Float64()
-	if draw < c.InsertRatio {
-		w.set(Put, w.inserts.claim())
+// nextOf is like next, but the caller decides the type of the operation and the part of its size. An
+// insert has the size of its key instead.
+func (w *workload) nextOf(opType Class, part int) *Op {
+	if opType == Insert {
+		w.create(Put, w.inserts.claim())
 		w.op.Insert = true
 		w.hasClaim = true
 		return &w.op
 	}
 
-	key := w.pick(&w.nextKey, c.Keys)
-	switch draw -= c.InsertRatio; {
-	case draw < c.ReadRatio:
-		w.set(Get, key)
-	case draw < c.ReadRatio+c.ScanRatio:
-		w.set(Scan, key)
+	key := w.pick(part)
+	sizes := &w.layout[part]
+	switch opType {
+	case SmallGet:
+		w.set(Get, key, part, int(sizes.mean()))
+	case RangeScan:
+		w.set(Scan, key, part, int(sizes.mean()))
 		w.scanRange.Limit = w.drawScanLength()
 		w.op.Range = &w.scanRange
-	case draw < c.ReadRatio+c.ScanRatio+c.RMWRatio:
-		w.set(Put, key)
-		w.op.followsGet = true
-		w.get = Op{Kind: Get, Key: w.key}
 	default:
-		w.set(Put, key)
+		size := int(sizes.Min)
+		if sizes.Max > sizes.Min {
+			size = sizes.at(unitInterval(w.valueRand.Uint64()))
+		}
+		w.set(Put, key, part, size)
+		if opType == ReadModifyWrite {
+			w.op.followsGet = true
+			w.get = Op{Kind: Get, Key: w.key}
+		}
 	}
 	return &w.op
 }
@@ -186,59 +177,74 @@ func (w *workload) finishInsert(acknowledged bool) {
 	w.hasClaim = false
 }
 
-// pick returns one of n positions according to the key distribution. If the keys are sequential, it
-// advances the cursor. As in YCSB, only the skewed distributions extend to inserted keys.
-func (w *workload) pick(cursor *int, n int) int {
-	switch w.cfg.KeyDistribution {
-	case Sequential:
-		position := *cursor
-		*cursor = (position + 1) % n
-		return position
-	case Zipfian:
-		return keyOfRank(w.keyZipf.draw(w.keyRand, scrambledRanks), w.withInserted(n))
-	case Latest:
-		n = w.withInserted(n)
-		return n - 1 - int(w.keyZipf.draw(w.keyRand, int64(n)))
+// pick returns one of the keys of a part according to the key distribution. As in YCSB, only the
+// skewed distributions extend to inserted keys.
+func (w *workload) pick(part int) (key int) {
+	n := w.keys[part]
+	var position int
+	switch distribution := w.cfg.KeyDistribution; {
+	case n == 0: // a load that only writes may have fewer keys than sizes
+		return w.keyRand.IntN(w.cfg.Keys)
+	case distribution == Sequential:
+		position = w.nextKeys[part]
+		w.nextKeys[part] = (position + 1) % n
+	case distribution == Zipfian:
+		position = keyOfRank(w.keyZipf.draw(w.keyRand, scrambledRanks), w.withInserted(part))
+	case distribution == Latest:
+		n = w.withInserted(part)
+		position = n - 1 - int(w.keyZipf.draw(w.keyRand, int64(n)))
+	default:
+		position = w.keyRand.IntN(n)
 	}
-	return w.keyRand.IntN(n)
+	return w.layout.number(part, position)
 }
 
-// withInserted returns the number of keys that exist, given their number before any inserts.
-func (w *workload) withInserted(initial int) int {
+// withInserted returns the number of keys of a part that exist.
+func (w *workload) withInserted(part int) int {
 	if w.inserts == nil {
-		return initial
+		return w.keys[part]
 	}
-	return int(w.inserts.existing.Load())
+	return w.layout.count(part, int(w.inserts.existing.Load()))
 }
 
-// set overwrites the current operation with one of the given kind and key index, and returns it.
-func (w *workload) set(kind Kind, key int) *Op {
-	if w.largeValue != nil {
-		w.largeBuffers.put(w.largeValue)
-		w.largeValue = nil
-	}
-	w.op = Op{Kind: kind, Key: w.key, Large: w.largePeriod > 0 && key%w.largePeriod == 0}
-	w.keyIndex = key
-	putKeyDigits(w.key[len(w.cfg.KeyPrefix):], key, w.hashedKeys)
-	if kind != Put {
-		return &w.op
-	}
-
-	w.op.Value = w.value
-	if w.op.Large || len(w.cfg.ValueSizes) > 0 {
-		w.op.Value = w.buffer(w.cfg.ValueSizeOf(key))
-	}
-	w.fillValue(w.op.Value)
+// create is like set for the first put of a key, or for its deletion.
+func (w *workload) create(kind Kind, key int) *Op {
+	part, _ := w.layout.locate(key)
+	w.set(kind, key, part, w.layout.sizeOf(key))
 	return &w.op
 }
 
-// buffer returns memory for a value, which is valid until the next operation.
-func (w *workload) buffer(size int) []byte {
-	if size <= len(w.value) {
-		return w.value[:size]
+// set overwrites the current operation.
+func (w *workload) set(kind Kind, key, part, size int) {
+	if w.borrowed != nil {
+		w.buffers[w.part].put(w.borrowed)
+		w.borrowed = nil
 	}
-	w.largeValue = w.largeBuffers.get(w.largeBufferSize)
-	return w.largeValue[:size]
+	w.op = Op{Kind: kind, Key: w.key, Large: w.layout[part].isLarge}
+	w.keyIndex = key
+	w.part = part
+	w.size = size
+	putKeyDigits(w.key[len(w.cfg.KeyPrefix):], key, w.hashedKeys)
+	if kind != Put {
+		return
+	}
+
+	buffer := w.value
+	if size > len(buffer) {
+		w.borrowed = w.buffers[part].get(int(w.layout[part].Max))
+		buffer = w.borrowed
+	}
+	w.op.Value = buffer[:size]
+	w.fillValue(w.op.Value)
+}
+
+// bytesOf returns the size of the values that the current operation has written or read. A scan
+// reports only the number of its keys, so it counts with the sizes of the keys from its first one on.
+func (w *workload) bytesOf(result *Result) float64 {
+	if result.Scanned > 0 {
+		return w.layout.dataSize(w.keyIndex+result.Scanned) - w.layout.dataSize(w.keyIndex)
+	}
+	return float64(len(w.op.Value) + len(result.Value))
 }
 
 // fillValue generates a value with the configured compressibility. Each 1 KiB segment consists of

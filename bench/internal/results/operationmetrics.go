@@ -52,7 +52,7 @@ func operationThroughput(op operationType) Metric {
 // edgeOperations returns the value for [LoadResult.EdgeOperations].
 func edgeOperations(measured *load.Measurement) map[string]float64 {
 	edges := map[string]float64{}
-	for class, n := range measured.EdgeOperationsByClass {
+	for class, n := range measured.EdgeOperations {
 		if n == 0 {
 			continue
 		}

@@ -151,7 +151,6 @@ func (r *resolver) load(presets experiment.Presets, isPlain bool) (*experiment.E
 	if err != nil {
 		return nil, err
 	}
-	e.FixesClients = r.Verify // the time to check a history explodes with its concurrent operations
 	if isPlain {
 		if err := e.MakePlain(); err != nil {
 			return nil, err

@@ -12,9 +12,7 @@ import (
 )
 
 // MeanValueSize returns the mean size in bytes of the values of all operations.
-func MeanValueSize(cfg *load.Config) int {
-	return int(math.Round((1-cfg.Large.Ratio)*cfg.SmallSizes().Mean() + cfg.Large.Ratio*float64(cfg.Large.Size)))
-}
+func MeanValueSize(cfg *load.Config) int { return int(math.Round(cfg.MeanValueSize())) }
 
 // LargestValue returns the size of the largest value of any operation.
 func LargestValue(cfg *load.Config) setting.Size {
@@ -22,11 +20,6 @@ func LargestValue(cfg *load.Config) setting.Size {
 		return setting.Size(cfg.Large.Size)
 	}
 	return cfg.SmallSizes().Max()
-}
-
-// DataSize returns the total size of the values of a number of keys.
-func DataSize(cfg *load.Config, keys int) setting.Size {
-	return totalSize(cfg, keys, cfg.Large.Keys(keys))
 }
 
 // totalSize returns the size of a number of values, of which some are large.
@@ -91,7 +84,7 @@ func HasScansOfSeveralPages(cfg *load.Config) bool {
 // node saves one whenever its WAL has grown by snapshot-threshold-size, or by the size of the store.
 func SnapshotShare(s *variant.Spec, cfg *node.Config) float64 {
 	keys := finalKeys(s)
-	snapshot := DataSize(&s.Load, keys) + setting.Size(keys)*s.Load.KeySize
+	snapshot := s.Load.DataSize(keys) + setting.Size(keys)*s.Load.KeySize
 	return float64(snapshot) / float64(snapshot+max(cfg.SnapshotThresholdSize, snapshot))
 }
 
@@ -103,8 +96,8 @@ func nodeMemory(s *variant.Spec, logRetention setting.Size) setting.Size {
 		keyOverhead     = 200
 	)
 	cfg, keys := &s.Load, finalKeys(s)
-	data := DataSize(cfg, keys) + setting.Size(keys)*(keyOverhead+extraKeySize(cfg))
-	return processOverhead + data + logRetention + 4*BytesInFlight(cfg, max(cfg.Clients, cfg.MaxClients))
+	data := cfg.DataSize(keys) + setting.Size(keys)*(keyOverhead+extraKeySize(cfg))
+	return processOverhead + data + logRetention + 4*BytesInFlight(cfg, cfg.PeakClients())
 }
 
 // StableMemoryLimit returns the memory limit of a node at which results vary the least. With a

@@ -51,9 +51,9 @@ func LoadReason(cfg *load.Config) string {
 
 	case largeSize > 0 && largeSize <= smallSizes.Max():
 		return fmt.Sprintf("large-value-size=%s must be larger than value-size=%s", largeSize, smallSizes)
-	case largeSize > 0 && cfg.Keys < 2:
-		return fmt.Sprintf("large-value-size=%s requires at least keys=2, one for each size, not keys=%d",
-			largeSize, cfg.Keys)
+	case cfg.Reads() && cfg.Keys < cfg.SizeCount():
+		return fmt.Sprintf("a load that reads values of %d sizes requires at least keys=%[1]d, one for each size, "+
+			"not keys=%d", cfg.SizeCount(), cfg.Keys)
 	}
 	return ""
 }

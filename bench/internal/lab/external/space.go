@@ -11,7 +11,6 @@ import (
 	"google.golang.org/grpc"
 
 	"raftlab/bench/internal/experiment"
-	"raftlab/bench/internal/experiment/arithmetic"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/humanize"
@@ -105,7 +104,7 @@ func largestDemand(m *experiment.Matrix, loadTime time.Duration) (largest demand
 		cfg := &v.Spec().Load
 		inserts := maxInserts(cfg, loadTime)
 		keys := cfg.Keys + inserts
-		values := float64(arithmetic.DataSize(cfg, keys))
+		values := float64(cfg.DataSize(keys))
 		if bytes := values + float64(keys)*float64(cfg.KeySize+keyOverhead); bytes > largest.bytes {
 			largest = demand{variant: v, loadTime: loadTime, inserts: inserts, bytes: bytes}
 		}
