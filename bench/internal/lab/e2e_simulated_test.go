@@ -266,7 +266,11 @@ measure: {duration: 1h, repetitions: 1}`, func(o *options) {
 				}
 			}
 		})
-		o.show = func(*study.Progress) { quit() }
+		o.show = func(p *study.Progress) {
+			if p.Interval.Operations > 0 { // the first reports can precede the load
+				quit()
+			}
+		}
 	})
 	require.ErrorContains(t, err, "(SIGQUIT: quit); see "+path)
 	stacks, err := os.ReadFile(path)
