@@ -1,6 +1,7 @@
 package load
 
 import (
+	"slices"
 	"sync/atomic"
 	"time"
 )
@@ -42,6 +43,14 @@ func newLanes(c *Config) (lanes []*lane) {
 		lanes = append(lanes, &lane{pacer: pacer{schedules: []*schedule{s}}, limit: int64(c.MaxClients)})
 	}
 	return lanes
+}
+
+// SharingClients returns the classes of operations that use the same clients as any of the given ones.
+func (c *Config) SharingClients(classes []Class) []Class {
+	return slices.DeleteFunc(slices.Clone(AllClasses), func(other Class) bool {
+		hasItsType := func(class Class) bool { return class.small() == other.small() }
+		return c.isOpenLoop() && c.MaxClients > 0 && !slices.ContainsFunc(classes, hasItsType)
+	})
 }
 
 // dealLanes returns the lane of each client with which a load begins, or nil for each in a closed loop.

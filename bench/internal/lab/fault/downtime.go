@@ -32,18 +32,21 @@ func MeasureDowntime(
 	}
 	windowEnd := measured.Window()
 
-	total := findOutage(measured.Completions, results.AllOperations, firstEvent, windowEnd)
-	longest := total
-	isCensored := total.isOngoing
+	outageOf := func(classes []load.Class) outage {
+		return findOutage(measured.Completions, classes, firstEvent, windowEnd)
+	}
+	longest := outageOf(load.AllClasses)
+	isCensored := longest.isOngoing
 	for _, op := range operationTypes {
-		o := findOutage(measured.Completions, op, firstEvent, windowEnd)
-		// While all clients wait for other types, this one is not sent, so nothing shows it to be up.
-		o.length = max(o.length, total.length)
+		o := outageOf(results.ClassesOf(op))
+		// While all its clients wait for other types, this one is not sent, so nothing shows it to be up.
+		shared := outageOf(measured.Plan.SharingClients(results.ClassesOf(op)))
+		o.length = max(o.length, shared.length)
 		if r.DowntimeByOperation == nil {
 			r.DowntimeByOperation = map[string]int64{}
 		}
 		r.DowntimeByOperation[op] = int64(o.length)
-		if o.isOngoing || total.isOngoing {
+		if o.isOngoing || shared.isOngoing {
 			isCensored = true
 			doubts.CensoredMetrics = append(doubts.CensoredMetrics, results.DowntimeMetric(op))
 		}
@@ -70,13 +73,12 @@ type outage struct {
 	isOngoing bool
 }
 
-// findOutage returns the longest outage of an operation type that ends after from. It stops at the
+// findOutage returns the longest outage of some classes of operations that ends after from. It stops at the
 // first operation that is acknowledged after until.
 //
 // A time without any operation in flight says nothing about the target, so it counts only between two
 // failures. Otherwise a low rate or a rare type would look like downtime.
-func findOutage(completions []load.Completion, op string, from, until time.Duration) outage {
-	classes := results.ClassesOf(op)
+func findOutage(completions []load.Completion, classes []load.Class, from, until time.Duration) outage {
 	completions = slices.DeleteFunc(slices.Clone(completions), func(c load.Completion) bool {
 		return !slices.Contains(classes, c.Class)
 	})
