@@ -23,7 +23,7 @@ func TestInvalidMixOfSizes(t *testing.T) {
 		"think-time: 1ms, rate: 100":               "think-time=1ms has no effect without a closed loop",
 		"large-value-ratio: 0.1":                   "large-value-ratio=0.1 has no effect without large-value-size",
 		"large-value-size: 1KiB, value-size: 1MiB": "large-value-size=1KiB must be larger than value-size=1MiB",
-		"large-value-size: 1MiB, keys: 1":          "requires at least keys=2, one for each size, not keys=1",
+		"large-value-size: 1MiB, keys: 1, op: get": "requires at least keys=2, one for each size, not keys=1",
 		"large-value-size: 8MiB, chunking: none":   "an entry with large-value-size=8MiB does not fit into max-message-size",
 	} {
 		_, err := expandFixed(t, fixed)

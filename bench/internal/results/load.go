@@ -37,9 +37,9 @@ type LoadResult struct {
 	// drain.
 	AckedKeys int `json:"acked_keys"`
 
-	// OpsPerS is the throughput in acknowledged operations per second. It is about Operations
-	// divided by WindowS, unless the trial has ShortSlices; see "Accounting" in package load. It is
-	// 0 if it is unknown, because operations have outlasted the window.
+	// OpsPerS is the throughput in acknowledged operations per second: the work done in the window,
+	// divided by WindowS, unless the trial has ShortSlices; see "Throughput" in package load. It is 0
+	// if it is unknown, because the window was too short.
 	OpsPerS float64 `json:"ops_per_s,omitempty"`
 	// BytesPerS is the throughput in bytes of acknowledged values per second, prorated like
 	// OpsPerS.

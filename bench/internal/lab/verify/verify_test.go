@@ -160,8 +160,8 @@ func TestCheckHistories(t *testing.T) {
 	trial = results.Trial{Outcome: results.OutcomeOK}
 	Histories(&trial, dir, measured, 0)
 	assert.Equal(t, results.OutcomeOK, trial.Outcome)
-	assert.Equal(t, 2, trial.Histories.Inconclusive)
-	assert.Regexp(t, "^2 of 2 histories could not be checked", trial.Warnings.String())
+	assert.Equal(t, 1, trial.Histories.Inconclusive, "the valid one needs no search")
+	assert.Regexp(t, "^1 of 2 histories could not be checked", trial.Warnings.String())
 
 	// A violation is reported even if its history cannot be saved.
 	require.NoError(t, os.RemoveAll(dir.Path))

@@ -151,14 +151,30 @@ func (m measurement) stats(r *report.Report) doc.Stats {
 	return list
 }
 
+// throughput gives the rates with the work and the time from which they follow. The mean of several trials is
+// no such quotient, so it stands alone.
 func (m measurement) throughput() string {
 	rate := func(metric string) string { return phrase.Metric(metric, m.Metrics[metric]) }
 	rates := "unknown"
-	if _, ok := m.Stated(results.MetricThroughput); ok {
+	requests := count(m.Samples, "request")
+	if e, ok := m.Stated(results.MetricThroughput); ok {
 		rates = rate(results.MetricThroughput) + ", " + rate(results.MetricBytesPerSecond)
+		requests = proratedRequests(e.Center * m.seconds)
 	}
-	return fmt.Sprintf("%s (%s in %s, %s)", rates,
-		count(m.Samples, "request"), humanize.Seconds(m.seconds+m.backlogSeconds()), count(m.Errors, "error"))
+	var work string
+	if len(m.trials) == 1 {
+		work = requests + " in " + humanize.Seconds(m.seconds)
+	}
+	return fmt.Sprintf("%s (%s)", rates, phrase.Join(", ", work, count(m.Errors, "error")))
+}
+
+// proratedRequests formats the work of a window. It keeps the fractions of requests at its edges if they show
+// in the throughput: "2.4 requests".
+func proratedRequests(n float64) string {
+	if text := humanize.Number(n); strings.Contains(text, ".") {
+		return text + " requests"
+	}
+	return count(uint64(math.Round(n)), "request")
 }
 
 // count formats an exact number of things: "4,000 requests".
@@ -238,17 +254,6 @@ func (m measurement) catchUp() string {
 	return phrase.Join(", ", tables.MetricCell(m.VariantSummary, results.MetricCatchUp).Text, source)
 }
 
-// backlogSeconds returns the time that an open loop took after its windows, which its throughput covers too. It
-// returns 0 if that is negligible.
-func (m measurement) backlogSeconds() float64 {
-	const negligibleShare = 0.02
-	extra := float64(m.Samples)/m.Metrics[results.MetricThroughput].Center - m.seconds
-	if m.Variant.Rate() == 0 || extra < negligibleShare*m.seconds {
-		return 0
-	}
-	return extra
-}
-
 // cpu states the CPU time that the leader needs for an operation, and where most of it goes.
 func (m measurement) cpu(r *report.Report) doc.Property {
 	name := "Leader CPU"
@@ -262,7 +267,7 @@ func (m measurement) cpu(r *report.Report) doc.Property {
 		}
 	}
 	perOperation := tables.MetricCell(m.VariantSummary, metric).Text
-	if perOperation == "" || m.backlogSeconds() > 0 { // the CPU time would miss the work on a backlog
+	if perOperation == "" {
 		return doc.Property{}
 	}
 	return doc.Property{Name: name, Value: phrase.Join(": ", perOperation+" per op", layers)}

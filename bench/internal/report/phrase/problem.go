@@ -68,8 +68,11 @@ func AchievedRate(v *answer.VariantSummary) string {
 	if v.OutOfClients {
 		agent = v.Variant.Field(param.Clients.Name).Flag() + " can send only"
 	}
-	return fmt.Sprintf("%s %s of %s ops/s", agent,
-		humanize.Count(v.Metrics[results.MetricThroughput].Center), humanize.Count(v.Variant.Rate()))
+	achieved := "a part"
+	if rate := v.Metrics[results.MetricThroughput].Center; rate > 0 {
+		achieved = humanize.Count(rate)
+	}
+	return fmt.Sprintf("%s %s of %s ops/s", agent, achieved, humanize.Count(v.Variant.Rate()))
 }
 
 func missesRate(isOutOfClients bool) string {

@@ -173,7 +173,7 @@ var wordings = []wording{
 	{kind: NothingToCompare, fact: "the replicas were not compared, because {{.reason}}"},
 	{
 		kind:   NoThroughput,
-		fact:   "the window is shorter than one operation, so its throughput is unknown",
+		fact:   "the window is too short for the slowest or the rarest operations, so its throughput is unknown",
 		remedy: "use a longer --duration",
 	},
 	{
