@@ -86,8 +86,9 @@ func BenchmarkPlanning(b *testing.B) {
 				for b.Loop() {
 					x, err := f.expandUntilCanceled(cmd, "")
 					require.NoError(b, err)
-					_, err = f.prepare(cmd, x)
+					p, err := f.prepare(cmd, x)
 					require.NoError(b, err)
+					require.NotZero(b, p.runner.Plan().Trials())
 				}
 				b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*n), "ns/variant")
 			})
