@@ -100,6 +100,25 @@ func TestFilesThatWindowsHasSaved(t *testing.T) {
 	}
 }
 
+func TestLinesMayEndInACarriageReturn(t *testing.T) {
+	workload := experimentFile(t, "# mine\rrecordcount=\\\r  77\rthreadcount=3\r")
+	assert.Equal(t, "77", firstVariant(t, experiment.PlainLoad, "--workload "+workload).Config["keys"])
+
+	p, err := experiment.LoadPreset(experimentFile(t, "---\r# Mine\rkeys: 5\r"), experiment.NewRegistry())
+	require.NoError(t, err)
+	assert.Equal(t, "Mine", p.Description)
+}
+
+func TestSyntaxErrorsNameInvisibleCauses(t *testing.T) {
+	for source, want := range map[string]string{
+		"name: x\nfixed:\n\tkeys: 5\n":   "line 3 is indented with a tab",
+		"name:\u00a0x\nfixed: {keys: 5}": "line 1 has a no-break space",
+		"```yaml\nname: x\n```\n":        "remove the Markdown fence in line 1",
+	} {
+		assertRefused(t, want, "run", experimentFile(t, source))
+	}
+}
+
 func TestOversizedFilesAreRefused(t *testing.T) {
 	for _, path := range []string{experimentFile(t, "name: x\n"+strings.Repeat("#", 1<<20)), "/dev/zero"} {
 		for _, args := range [][]string{{"run"}, {"show"}, {"run", "--preset"}, {"run", "--workload"}} {

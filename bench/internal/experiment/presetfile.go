@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -45,15 +46,17 @@ func readPreset(name string) ([]byte, error) {
 	return source, err
 }
 
+// firstComment matches a comment with which a file or its document begins.
+var firstComment = regexp.MustCompile(`^(?:---\s+)?#([^\r\n]*)`)
+
 func parsePreset(source []byte, name string, targets *driver.Registry) (results.Preset, error) {
 	preset, err := parsePresetLines(source, targets)
 	if err != nil {
 		return results.Preset{}, &results.UsageError{Where: name, Err: err}
 	}
 	preset.Name = name
-	firstLine, _, _ := strings.Cut(string(source), "\n")
-	if comment, ok := strings.CutPrefix(firstLine, "#"); ok {
-		preset.Description = strings.TrimSuffix(strings.TrimSpace(comment), ".")
+	if comment := firstComment.FindSubmatch(source); comment != nil {
+		preset.Description = strings.TrimSuffix(strings.TrimSpace(string(comment[1])), ".")
 	}
 	return results.Preset{Preset: preset}, nil
 }

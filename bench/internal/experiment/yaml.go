@@ -30,7 +30,7 @@ func parseYAML(source []byte, kind string) (*yaml.Node, error) {
 			_, err := expandedSizes{}.check(root)
 			return root, err
 		case err != nil:
-			return nil, err
+			return nil, explainSyntaxError(err, source)
 		case isNull(doc.Content[0]): // as after a final ---
 		case root != nil:
 			return nil, fmt.Errorf("found a second YAML document; use one file for each %s", kind)
@@ -38,6 +38,22 @@ func parseYAML(source []byte, kind string) (*yaml.Node, error) {
 			root = doc.Content[0]
 		}
 	}
+}
+
+// explainSyntaxError adds a likely cause that the decoder does not name, and that a reader may not see.
+func explainSyntaxError(err error, source []byte) error {
+	for i, line := range strings.Split(string(source), "\n") {
+		text, _, _ := strings.Cut(strings.TrimLeft(line, " "), "#")
+		switch {
+		case strings.HasPrefix(text, "\t"):
+			return fmt.Errorf("%w; line %d is indented with a tab, but YAML requires spaces", err, i+1)
+		case strings.Contains(text, ":\u00a0"), strings.HasPrefix(text, "\u00a0"):
+			return fmt.Errorf("%w; line %d has a no-break space, but YAML requires a plain one", err, i+1)
+		case strings.HasPrefix(text, "```"):
+			return fmt.Errorf("%w; remove the Markdown fence in line %d", err, i+1)
+		}
+	}
+	return err
 }
 
 func isNull(n *yaml.Node) bool { return n.ShortTag() == "!!null" }
