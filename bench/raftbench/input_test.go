@@ -40,7 +40,8 @@ func TestListsThatMayBeOneNumberAreRefused(t *testing.T) {
 
 	assertRefused(t, "a number has no comma", "run", "--set", "rate=1,500")
 	assertRefused(t, "a number has no comma", "run", "--preset", experimentFile(t, "value-size: 1,024"))
-	assertRefused(t, "line 2: the comma in 1,500 starts a new key", "run", experimentFile(t, "name: x\nfixed: {rate: 1,500}"))
+	assertRefused(t, "line 2: the comma in 1,500 starts a new key",
+		"run", experimentFile(t, "name: x\nfixed: {rate: 1,500}"))
 }
 
 func TestOrdinaryListsAreAccepted(t *testing.T) {
@@ -126,13 +127,13 @@ func TestOversizedFilesAreRefused(t *testing.T) {
 		}
 	}
 
-	aliases := "name: &a0 x\nsubject:\n"
+	aliases := []string{"name: &a0 x", "subject:"}
 	for i := range 30 {
-		aliases += fmt.Sprintf("  - &a%d [*a%d, *a%[2]d]\n", i+1, i)
+		aliases = append(aliases, fmt.Sprintf("  - &a%d [*a%d, *a%[2]d]", i+1, i))
 	}
 	for source, want := range map[string]string{
-		aliases:            "with its aliases expanded, the file exceeds the maximum size of 1 MiB",
-		"subject: &a [*a]": "the alias *a is a part of the value that it stands for",
+		strings.Join(aliases, "\n"):                         "aliases expanded, the file exceeds the maximum size of 1 MiB",
+		"subject: &a [*a]":                                  "the alias *a is a part of the value that it stands for",
 		"fixed: {" + strings.Repeat("keys: 1, ", 501) + "}": "the mapping has 501 keys, but the maximum is 500",
 		"fixed: {" + strings.Repeat("keys: 1, ", 500) + "}": `"keys" is already in line 1; give each key only once` + "\n",
 	} {

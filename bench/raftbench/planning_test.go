@@ -35,7 +35,7 @@ func TestTooManyVariantsAreRefused(t *testing.T) {
 		"combine to 2001 variants": {"run", "--clients", sequence(3), "--vary", "keys=" + sequence(667)},
 		"keys has 2001 values":     {"run", "--keys", sequence(2001)},
 		"combine to 2002 variants": {"run", file("vary: {clients: [1, 2]}"), "--keys", sequence(1001)},
-		"combine to 2004 variants": {"show", file("vary: {keys: [" + sequence(501) + "]}\ninclude: [{}, {nodes: [1, 3, 5]}]")},
+		"combine to 2004 variants": {"show", file("vary: {keys: [" + sequence(668) + "]}\ninclude: [{}, {nodes: [1, 5]}]")},
 		"e+19 variants":            {"run", file("vary: {" + strings.Join(doubling, ", ") + "}")},
 	} {
 		code, _, stderr := raftbench(t.Context(), args...)

@@ -92,7 +92,7 @@ func TestStoredRunsOpenWhole(t *testing.T) {
 
 	file, err := os.Open(filepath.Join(runsRoot, "explanation", "messages", "v01-r1.json.gz"))
 	require.NoError(t, err)
-	defer file.Close()
+	defer func() { _ = file.Close() }()
 	rec, err := recording.Read(file)
 	require.NoError(t, err)
 	assert.NotEmpty(t, rec.Messages)

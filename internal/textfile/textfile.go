@@ -27,7 +27,7 @@ func ReadFile(path string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer file.Close()
+	defer func() { _ = file.Close() }()
 	limited := &io.LimitedReader{R: file, N: MaxSize + 1}
 	text, err := io.ReadAll(NewReader(limited))
 	if limited.N == 0 {
