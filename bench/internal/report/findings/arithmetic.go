@@ -93,7 +93,7 @@ func timesTable(run *results.Run) doc.Table {
 		}
 	}
 	if run.Variants[0].Rate() > 0 { // a closed loop has it in the limit of its clients
-		add("lowest latency", a.MinLatency)
+		add("lowest mean latency", a.MinLatency)
 	}
 	add("snapshot", a.Snapshot)
 	add("retained log", a.RetainedLog)

@@ -112,7 +112,7 @@ func TestArithmeticIsReported(t *testing.T) {
 		"open loop": {
 			flags: "rate=1000 clients=8", arithmetic: results.Arithmetic{Ceilings: ceilings[2:], MinLatency: latency},
 			want: "By arithmetic ops/s used clients=8 2k 50% c tcp-buffer@2 100k 1% d " +
-				"By arithmetic time lowest latency 3 ms e" + estimates,
+				"By arithmetic time lowest mean latency 3 ms e" + estimates,
 		},
 		"a share that rounds to nothing": {
 			flags: "rate=10", arithmetic: results.Arithmetic{Ceilings: ceilings[3:]}, want: "tcp-buffer@2 100k <0.1% d",
