@@ -74,7 +74,9 @@ func (t *trial) newSetbackMonitor(ctx context.Context) *setbackMonitor {
 			}
 		}
 		own := c.NodeConfig(n.ID).Effective()
-		if t.bed.IsInstrumented && quorum.DiskBandwidth > 0 && own.DiskBandwidth == quorum.DiskBandwidth {
+		// A follower outside the quorum may fall behind only during its snapshots.
+		isSlow := own.DiskBandwidth > 0 && (quorum.DiskBandwidth == 0 || own.DiskBandwidth <= quorum.DiskBandwidth)
+		if t.bed.IsInstrumented && isSlow {
 			m.addDisk(n, arithmetic.SnapshotShare(s, &own))
 		}
 		hasTail := own.DiskDelayP99 > own.DiskDelay
