@@ -49,6 +49,8 @@ func (j *judge) advisableVariants(r *answer.Result) []string {
 	for i := range r.Rows {
 		switch row := &r.Rows[i]; {
 		case row.Advice == answer.Failed:
+		case j.mayWorkByChance(r, row.Variant):
+			row.Judgment = undecided(answer.ReasonChance)
 		case !j.Samples(row.Variant).Variant.IsAdvisable():
 			row.Judgment = undecided(answer.ReasonNotASetting)
 		default:

@@ -5,6 +5,8 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/analysis/answer"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
 )
 
 // findRemedy returns the value of [answer.Result.Remedy] for a result that has its pair. If the group's baseline has
@@ -28,4 +30,25 @@ func (j *judge) findRemedy(r *answer.Result) string {
 		}
 	}
 	return ""
+}
+
+// mayWorkByChance reports whether a change of --explain may have handled the load by luck. A baseline that only just
+// fails does so in some trials, and among many changes, one that does nothing fails in fewer. A stall on an oversized
+// message is exempt, because the screening admits only changes that rule it out.
+func (j *judge) mayWorkByChance(r *answer.Result, id string) bool {
+	baseline := j.Samples(j.group.Baseline)
+	stalls := baseline.Limit != nil && baseline.Limit.Kind == results.LimitStalls
+	if j.Run.Experiment.Explanation == nil || r.Row(j.group.Baseline).Advice != answer.Failed || stalls {
+		return false
+	}
+	count := func(v *analysis.Samples) stats.Failures {
+		f := stats.Failures{Failed: v.UnusableTrials, Trials: v.UnusableTrials + v.Trials}
+		if !results.HoldsUnderOverload(r.Metric) {
+			f.Failed += v.OverloadedTrials
+		}
+		return f
+	}
+	before, after := count(baseline), count(j.Samples(id))
+	isClearCut := before.Failed == before.Trials && after.Failed == 0 // the run soon gives up on such a baseline
+	return before.Failed > 0 && !isClearCut && !after.FewerThan(before, stats.Confidence)
 }

@@ -1,10 +1,12 @@
 package judge_test
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 
+	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/testsupport/runtest"
 	"raftlab/kv/setting"
@@ -54,5 +56,28 @@ func TestRemedy(t *testing.T) {
 		},
 	} {
 		assert.Equal(t, tt.want, runtest.FirstResult(tt.run).Remedy, name)
+	}
+}
+
+// Among many changes, one that does nothing escapes a failure that strikes only at times.
+func TestRemedyIsNotLuck(t *testing.T) {
+	for _, tt := range []struct {
+		repetitions, before, after int // the overloaded trials of the baseline and of the change
+		isRemedy                   bool
+	}{
+		{repetitions: 4, before: 4, after: 0, isRemedy: true},
+		{repetitions: 4, before: 4, after: 1},
+		{repetitions: 4, before: 2, after: 0},
+		{repetitions: 12, before: 6, after: 0, isRemedy: true},
+		{repetitions: 12, before: 7, after: 4},
+	} {
+		speeds := slices.Repeat([]float64{1000}, tt.repetitions)
+		run := withChange("v02", setting.RoleTuning, runtest.Comparison(runtest.Throughputs{"a=1": speeds, "a=2": speeds}))
+		for id, n := range map[string]int{"v01": tt.before, "v02": tt.after} {
+			runtest.EditTrials(run, id, func(t *results.Trial) { t.Overloaded = t.Repetition <= n })
+		}
+		result := runtest.FirstResult(runtest.WithMetric(results.MetricP99, run))
+		assert.Equal(t, tt.isRemedy, result.Remedy == "v02", "%+v", tt)
+		assert.Equal(t, !tt.isRemedy, result.Row("v02").Reason == answer.ReasonChance, "%+v", tt)
 	}
 }

@@ -180,6 +180,10 @@ func concludeFailingLoad(r *report.Report, result *answer.Result) string {
 				problem, choiceNoun(r), humanize.Alternatives(labels), kind.name)
 		}
 	}
+	if lucky := result.UndecidedFor(answer.ReasonChance); len(lucky) > 0 {
+		return fmt.Sprintf("%s, and may work with %s only by chance. More repetitions can decide it.",
+			problem, labelOf(r, lucky[0].Variant))
+	}
 	return problem + ", and no change was shown to help."
 }
 
@@ -187,7 +191,8 @@ func concludeFailingLoad(r *report.Report, result *answer.Result) string {
 func curesOf(r *report.Report, result *answer.Result, role setting.Role) []string {
 	ids := append([]string{result.Remedy}, xslices.Without(result.Variants(), result.Remedy)...)
 	return xslices.Filter(ids, func(id string) bool {
-		return r.Variant(id).Variant.Changes(role) && r.Variant(id).Worked() && result.Row(id).Advice != answer.Failed
+		v, row := r.Variant(id), result.Row(id)
+		return v.Variant.Changes(role) && v.Worked() && row.Advice != answer.Failed && row.Reason != answer.ReasonChance
 	})
 }
 
