@@ -164,7 +164,7 @@ func StateTradeOff(r *report.Report, result *answer.Result) string {
 	switch {
 	case row != nil:
 		relation, _ := phrase.Relation(row.Loss)
-		loss := w.withLoad(relation, row.Loss)
+		loss := w.withLoad(w.upTo(row.Loss)+relation, row.Loss)
 		if row.Loss.Metric != row.Gain.Metric {
 			loss = quantityOf(row.Loss) + " is " + loss
 		}

@@ -58,7 +58,8 @@ func (w *writer) figure(c *answer.Comparison, topics ...string) string {
 	}
 	rival := w.name(c.Baseline)
 	if c.Significant() && !c.Ratio.DirectionOnly && humanize.IsFactor(c.Ratio.Center) && isNoun(rival) {
-		return w.withLoad(fmt.Sprintf("It has %s the %s of %s", phrase.Magnitude(c), quantityOf(c), rival), c) + "."
+		size := w.upTo(c) + phrase.Magnitude(c)
+		return w.withLoad(fmt.Sprintf("It has %s the %s of %s", size, quantityOf(c), rival), c) + "."
 	}
 	return "Its " + w.predicate(c, rival) + "."
 }
@@ -73,7 +74,7 @@ func (w *writer) clause(c *answer.Comparison) string {
 // predicate relates the metric of a comparison to that of a rival: "throughput is 41% lower than with greedy".
 func (w *writer) predicate(c *answer.Comparison, rival string) string {
 	relation, conjunction := phrase.Relation(c)
-	relation = "is " + relation
+	relation = "is " + w.upTo(c) + relation
 	var trials string
 	switch ratio := c.Ratio; {
 	case c.Significant():
@@ -99,6 +100,15 @@ func (w *writer) change(c *answer.Comparison) string {
 		text += " " + quantityOf(c)
 	}
 	return phrase.Join(" ", text, phrase.Bound(c))
+}
+
+// upTo returns the words that precede the size of a change if the result combines several loads, because it then quotes
+// the largest.
+func (w *writer) upTo(c *answer.Comparison) string {
+	if w.result.Loads == 0 || !c.Significant() || c.IsBound || c.Ratio.DirectionOnly {
+		return ""
+	}
+	return "up to "
 }
 
 // withLoad appends the load of a comparison to a text, if the result combines several.
