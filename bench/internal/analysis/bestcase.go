@@ -25,7 +25,8 @@ func BestCaseRatios(metric string, v, baseline *Samples) []float64 {
 	variantMayBeBetter := is(checkWarm(v, baseline), warning.Speedup)
 	baselineMayBeWorse := is(checkWarm(baseline, v), warning.Slowdown) || baseline.IsCensored(metric) ||
 		baseline.latentStall != nil || checkRecurring(baseline, baseline.followerWarnings) != nil
-	if variantMayBeBetter || baselineMayBeWorse || v.withholds(metric) || baseline.withholds(metric) {
+	isUnknown := func(s *Samples) bool { return s.withholds(metric) || s.recurs(len(s.spentBudgets)) }
+	if variantMayBeBetter || baselineMayBeWorse || isUnknown(v) || isUnknown(baseline) {
 		return nil
 	}
 	exponent := 1.0

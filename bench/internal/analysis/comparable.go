@@ -49,7 +49,8 @@ func CheckComparable(metric string, v, baseline *Samples) *warning.Warning {
 // CheckReliable warns if a variant can stall, or if its windows were too short or ended with a follower
 // far behind.
 func CheckReliable(v *Samples) *warning.Warning {
-	return cmp.Or(v.latentStall, checkRecurring(v, v.shortWindows), checkRecurring(v, v.followerWarnings))
+	return cmp.Or(v.latentStall, checkRecurring(v, v.shortWindows), checkRecurring(v, v.spentBudgets),
+		checkRecurring(v, v.followerWarnings))
 }
 
 // checkRecurring returns the first of some warnings, of which each trial has at most one, if they recur.

@@ -56,7 +56,7 @@ func (s *Samples) Estimate(metric string) stats.Estimate {
 }
 
 // hasOnlyDirection reports whether the ratio of two variants' metric has no meaningful size. The quotient of two
-// upper bounds is no bound, and that of scattered trials needs an interval to show how little it says. An A/A control
+// bounds is no bound, and that of scattered trials needs an interval to show how little it says. An A/A control
 // is about the noise, whatever its values mean.
 func hasOnlyDirection(metric string, v, baseline *Samples, ratio stats.Estimate) bool {
 	a, b := v.Estimate(metric), baseline.Estimate(metric)

@@ -53,6 +53,7 @@ type Samples struct {
 	censoredMetrics  []string           // metrics for which some trial has only a bound
 	optimisticRates  []string           // see results.Variant.IsOptimistic
 	shortWindows     []warning.Warning  // one of each trial whose window was too short
+	spentBudgets     []warning.Warning  // one of each trial whose window ended before it had its counts
 	followerWarnings []warning.Warning  // one of each valid trial that ended with a follower behind
 	latentStall      *warning.Warning   // see checkLatentStall
 
@@ -110,6 +111,9 @@ func (s *Samples) addAttempt(t *results.Trial, metrics []*results.Metric) {
 		return
 	}
 	for _, w := range t.Warnings {
+		if w.Kind == warning.BudgetSpent && w.Values["phase"] == "window" {
+			s.spentBudgets = append(s.spentBudgets, w)
+		}
 		// A downtime or a catch-up can be compared without a throughput.
 		if w.Kind == warning.ShortWindow || w.Kind == warning.NoThroughput && len(t.Events) == 0 {
 			s.shortWindows = append(s.shortWindows, w)
@@ -151,6 +155,7 @@ func (s *Samples) mergeHistograms() {
 func (s *Samples) addTrial(t *results.Trial, metrics []*results.Metric) {
 	s.Trials++
 	s.Samples += t.Operations
+	s.NotBehind = (s.Trials == 1 || s.NotBehind) && t.CatchUpSource == results.NotBehind
 	s.HidesDowntime = s.HidesDowntime || s.Variant.HidesDowntime(t, results.MetricP99)
 	s.countOperations(t)
 	if t.Overloaded {

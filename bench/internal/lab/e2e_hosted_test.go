@@ -293,12 +293,38 @@ func TestReplicasWithoutAHashAreNotCompared(t *testing.T) {
 	}
 }
 
-func TestNodesThatNeverSyncGetAWarning(t *testing.T) {
+func TestNodesThatIgnoreTheEmulatedDiskFail(t *testing.T) {
 	useHostedTargets(t)
 	trial, _ := measureBug(t, "simulated", "no-sync", "")
-	assert.Equal(t, warning.List{warning.NoFsyncs.New()}, trial.Warnings)
+	assert.Equal(t, results.OutcomeFailed, trial.Outcome)
+	assert.Equal(t, warning.NoFsyncs.New().String(), trial.Problem)
 	trial, _ = measureBug(t, "simulated", "no-sync", ", op: get, client-delay: 1ms")
-	assert.Empty(t, trial.Warnings)
+	assert.Equal(t, results.OutcomeOK, trial.Outcome)
+
+	source := strings.Replace(hostedExperiment("target: buggy, bug: no-sync, topology: in-process", ""),
+		"disk-delay: 1ms", "disk-delay: 0s", 1)
+	run, _, err := tryExecute(t, source, func(*options) {})
+	require.NoError(t, err, "the nodes may use a real disk")
+	assert.Equal(t, results.OutcomeOK, run.Trials[0].Outcome)
+	assert.NotContains(t, run.Trials[0].Counters, "wal_fsyncs")
+}
+
+// A catch-up that takes no virtual time has no utilization, and a follower that has missed nothing has no catch-up.
+func TestFollowerThatMissedNothingWasNotBehind(t *testing.T) {
+	useHostedTargets(t)
+	const events = "events: partition follower at 50ms for 100ms, op: get, rate: 100, "
+	for _, settings := range testutil.FewIfShort(t, []string{
+		"target: toy, topology: simulated", "target: toy, topology: simulated, cores: 0", "target: toy, topology: in-process",
+		"topology: simulated, cores: 0, read: stale",
+	}) {
+		run, _, err := tryExecute(t, hostedExperiment(events+settings, ""), func(*options) {})
+		require.NoError(t, err, settings)
+		trial := run.Trials[0]
+		assert.Equal(t, results.OutcomeOK, trial.Outcome, "%s: %s", settings, trial.Problem)
+		assert.Equal(t, results.NotBehind, trial.CatchUpSource, settings)
+		assert.Zero(t, trial.CatchUpS, settings)
+		assert.Positive(t, trial.Operations, settings)
+	}
 }
 
 // The backlog of an overloaded open loop is written after the window.

@@ -31,8 +31,8 @@ type Conditions struct {
 	SimulatedCores string
 	// SimulatedDisk is the result of [DefaultDisk], unless Settings has that value.
 	SimulatedDisk string
-	// DirectCalls is the result of [results.Run.DirectCalls].
-	DirectCalls string
+	// SetupNote is the result of [results.Run.SetupNote].
+	SetupNote string
 	// Trials counts the valid trials of a variant, and gives their window as it was measured:
 	// "4 repetitions × 0.2 s".
 	Trials string
@@ -45,7 +45,7 @@ type Conditions struct {
 // Conditions returns the conditions of the run.
 func (r *Report) Conditions() Conditions {
 	c := Conditions{Presets: r.Run.Presets, Settings: FixedSettings(r), Trials: describeTrials(r.Run, "")}
-	c.DirectCalls = r.Run.DirectCalls()
+	c.SetupNote = r.Run.SetupNote()
 	c.addChosenSettings(r)
 	if len(r.ValuesOf(param.DiskDelay.Name)) > 1 {
 		c.SimulatedDisk = DefaultDisk(r)
@@ -87,7 +87,7 @@ func (c Conditions) Lines() []string {
 	for _, p := range c.Presets {
 		lines = append(lines, "Preset "+p.Summary())
 	}
-	lines = append(lines, settings, phrase.Join(" · ", c.SimulatedCores, c.SimulatedDisk), c.DirectCalls)
+	lines = append(lines, settings, phrase.Join(" · ", c.SimulatedCores, c.SimulatedDisk), c.SetupNote)
 	lines = append(lines, c.TrialsWithWarmup)
 	return xslices.Without(lines, "")
 }
@@ -110,7 +110,7 @@ func (c Conditions) Properties() []doc.Property {
 	add("unless varied", c.Defaults.Flags())
 	add("CPU", c.SimulatedCores)
 	add("disk", c.SimulatedDisk)
-	add("note", c.DirectCalls)
+	add("note", c.SetupNote)
 	add("measured", c.TrialsWithWarmup)
 	return list
 }

@@ -9,6 +9,7 @@ const (
 	MetricP50            = "p50" + latencySuffix
 	MetricP99            = "p99" + latencySuffix
 	MetricP999           = "p99.9" + latencySuffix
+	MetricMaxLatency     = "max" + latencySuffix
 	MetricDowntime       = "downtime-ns"
 	MetricCatchUp        = "catch-up-s"
 	MetricSnapshotP99    = "snapshot-p99-ns"

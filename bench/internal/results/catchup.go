@@ -20,6 +20,7 @@ type CatchUpSource string
 const (
 	FromLog      CatchUpSource = "log"      // the leader sent only entries
 	FromSnapshot CatchUpSource = "snapshot" // it sent a snapshot, and then the entries after it
+	NotBehind    CatchUpSource = "nothing"  // it had missed nothing, so there is no catch-up time
 )
 
 // CatchUpUsage is what a node used from its join or return until it had caught up.

@@ -1,5 +1,11 @@
 package results
 
+import (
+	"slices"
+
+	"raftlab/bench/internal/results/param"
+)
+
 // Unavailable is the value of an Environment field that this machine does not provide.
 const Unavailable = "unavailable"
 
@@ -26,8 +32,23 @@ type Environment struct {
 	Governor    string `json:"governor"`           // CPU frequency governor
 	Race        bool   `json:"race"`               // whether the race detector was enabled
 
+	// FileSystem is the type of the file system on which local nodes keep their data, such as ext4, or "" if that
+	// is unknown.
+	FileSystem string `json:"file_system,omitempty"`
+
 	// Program is known only if the run has a variant that is [Variant.Hosted].
 	Program Program `json:"program,omitzero"`
+}
+
+// MemoryFileSystem returns the file system of the run's WALs, such as tmpfs, if that keeps them in memory although
+// they were meant for a real disk. Otherwise it returns "".
+func (r *Run) MemoryFileSystem() string {
+	writesWAL := func(v *Variant) bool { return v.Has(param.StorageWAL) && !v.IsSimulated() }
+	if fs := r.Environment.FileSystem; (fs == "tmpfs" || fs == "ramfs") &&
+		slices.ContainsFunc(r.MeasuredVariants(), writesWAL) {
+		return fs
+	}
+	return ""
 }
 
 // Program identifies the build of a program whose own code is measured. Unless it is raftlab's, the commit of

@@ -8,7 +8,7 @@ type EventResult struct {
 	Events []Event `json:"events,omitempty"`
 
 	// CatchUpS is the longest time that a joining or returning node took to catch up, in seconds.
-	// For a joining node it counts from the request to add it. It is 0 if there was no such node.
+	// For a joining node it counts from the request to add it. It is 0 if no such node was behind.
 	CatchUpS float64 `json:"catch_up_s,omitempty"`
 	// CatchUpSource is that of the longest catch-up. It is empty if that node never caught up.
 	CatchUpSource CatchUpSource `json:"catch_up_source,omitempty"`

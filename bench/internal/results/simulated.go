@@ -117,8 +117,8 @@ func (t *Trial) CatchesUpIdly() bool {
 // limit. "The simulated CPU" in docs/accuracy.md derives it from profiles.
 const maxUsableCores = 8
 
-// IsOptimistic reports whether a metric is a rate that a simulated CPU has limited in a trial of the
-// variant, or that took more cores than a real node can use. That model leaves out the kernel and
+// IsOptimistic reports whether a metric is a rate, or the latency of an open loop, that a simulated CPU has limited
+// in a trial of the variant, or that took more cores than a real node can use. That model leaves out the kernel and
 // scales perfectly with cores, so a real node is usually slower.
 func (v *Variant) IsOptimistic(t *Trial, m *Metric) bool {
 	var usage Utilizations
@@ -131,13 +131,11 @@ func (v *Variant) IsOptimistic(t *Trial, m *Metric) bool {
 		if t.CatchUpUsage != nil {
 			usage = t.CatchUpUsage.Utilization
 		}
+	default:
+		if m.isResponseTime() && v.Rate() > 0 { // a real node may not even sustain the rate
+			usage = t.Utilization
+		}
 	}
-	return v.IsLimitedBySimulatedCPU(usage)
-}
-
-// IsLimitedBySimulatedCPU reports whether some utilization of the variant has a simulated node that is saturated, or
-// that keeps more cores busy than a real node can use.
-func (v *Variant) IsLimitedBySimulatedCPU(usage Utilizations) bool {
 	return slices.ContainsFunc(usage.Of(ResourceNodeCPU), func(cpu Utilization) bool {
 		return cpu.IsSaturated() || cpu.Busy*param.Cores.OfNode(v.Config, cpu.Node) > maxUsableCores
 	})

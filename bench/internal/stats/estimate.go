@@ -35,7 +35,7 @@ type Estimate struct {
 	// Censored reports that some values were censored, so that Center is only a lower bound for a
 	// time, or an upper bound for a rate. A censored estimate has no interval.
 	Censored bool `json:"censored,omitempty"`
-	// Optimistic reports that a rate comes from a model that overestimates it, so that it is an upper
+	// Optimistic reports that the value comes from a model that is too fast, so that it is a
 	// bound for a real system. Unlike a censored estimate, it has an interval and can be compared.
 	Optimistic bool `json:"optimistic,omitempty"`
 	// Scattered reports that the values differ too much to have a mean. Lo and Hi are then their minimum and

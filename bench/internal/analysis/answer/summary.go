@@ -77,6 +77,8 @@ type VariantSummary struct {
 	// HidesDowntime reports that a closed loop has omitted the requests of a downtime. Its histograms then lack
 	// them, and it has no percentiles; see [results.Variant.HidesDowntime].
 	HidesDowntime bool `json:"hides_downtime,omitempty"`
+	// NotBehind reports that there is no catch-up time, because the returning nodes of all trials had missed nothing.
+	NotBehind bool `json:"not_behind,omitempty"`
 	// Limit is set if the variant failed because the load exceeds its message-size limit.
 	Limit *results.Limit `json:"limit,omitempty"`
 	// Error is the reason for the failure, or else the first problem that any trial recorded.
@@ -136,6 +138,12 @@ const StatusOutOfClients = "out of clients"
 
 // MissesRate reports whether the variant does not keep up with its rate, because of the cluster or the clients.
 func (v *VariantSummary) MissesRate() bool { return v.Overloaded || v.OutOfClients }
+
+// NeedsAllCPU reports whether a simulation has kept up with its rate only at the limit of its CPU, so that a real node
+// may not.
+func (v *VariantSummary) NeedsAllCPU() bool {
+	return !v.MissesRate() && v.Metrics[results.MetricMaxLatency].Optimistic
+}
 
 // Status returns [StatusOK], [StatusOverloaded], [StatusOutOfClients], "failed", or "unmeasured" for a variant
 // that has no valid trial although it has not failed.

@@ -7,7 +7,6 @@ import (
 	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/analysis/drift"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/results/param"
 	"raftlab/bench/internal/results/warning"
 	"raftlab/bench/internal/stats"
 	"raftlab/internal/humanize"
@@ -18,7 +17,6 @@ func Warnings(run *results.Run, controls []answer.Comparison) warning.List {
 	var warnings warning.List
 	warnings.Add(slices.Concat(
 		checkCoordinatedOmission(run),
-		checkEach(run, checkOptimisticRate),
 		checkInvalidTrials(run),
 		checkLag(run),
 		checkEach(run, checkMisses),
@@ -89,20 +87,6 @@ func checkCoordinatedOmission(run *results.Run) []warning.Warning {
 	w := warning.CoordinatedOmission.New("metric", m.Name, "rate", results.OpenLoopRate(minThroughput))
 	w.Estimate.Center = minThroughput
 	return []warning.Warning{w.About(closedLoop...)}
-}
-
-// checkOptimisticRate warns about a rate that a simulation has sustained only at the limit of its CPU. The model
-// leaves out the kernel, so a real node may well be overloaded. A closed loop and an overloaded rate need no
-// warning, because their throughput is marked as an upper bound.
-func checkOptimisticRate(run *results.Run, v *results.Variant) (warning.Warning, bool) {
-	trials := run.TrialsOf(v.ID, results.TrialMeasured)
-	isLimited := slices.ContainsFunc(trials, func(t *results.Trial) bool {
-		return t.Outcome == results.OutcomeOK && v.IsLimitedBySimulatedCPU(t.Utilization)
-	})
-	isOverloaded := slices.ContainsFunc(trials, func(t *results.Trial) bool { return t.Overloaded })
-	w := warning.OptimisticRate.New("rate", v.Field(param.Rate.Name).Flag())
-	w.Subject = v.Key(run.Experiment.Axes...).Without(param.Rate.Name).Flags()
-	return w, v.Rate() > 0 && isLimited && !isOverloaded
 }
 
 // checkLag returns one warning for all trials that count toward the results although the load

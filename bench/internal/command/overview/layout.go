@@ -129,6 +129,9 @@ func header(first *report.Report) []string {
 	if defaults := phrase.Join(" · ", report.SimulatedCores(first), report.DefaultDisk(first)); defaults != "" {
 		lines = append(lines, defaults)
 	}
+	if note := run.SetupNote(); note != "" {
+		lines = append(lines, note)
+	}
 	return lines
 }
 

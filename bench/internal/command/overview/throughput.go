@@ -173,6 +173,8 @@ func formatMilliseconds(v *answer.VariantSummary, metric string) string {
 		return doc.Missing
 	case results.IsFailedLatency(metric, e.Center):
 		return "failed"
+	case e.Censored || e.Optimistic:
+		return fmt.Sprintf("at least %.2f", e.Center/float64(time.Millisecond))
 	}
 	return fmt.Sprintf("%.2f", e.Center/float64(time.Millisecond))
 }

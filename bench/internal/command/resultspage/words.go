@@ -93,7 +93,11 @@ func describeConditions(r *report.Report, conditions map[string]string) []string
 	}
 	maps.Copy(settings, conditions)
 	delete(settings, param.Topology.Name) // the caption of a table says whether it is simulated
-	return inWords(settings)
+	phrases := inWords(settings)
+	if i := slices.Index(phrases, conditionPhrases[param.StorageWAL]); i >= 0 {
+		phrases[i] = "log on " + cmp.Or(r.Run.MemoryFileSystem(), "disk")
+	}
+	return phrases
 }
 
 // capitalize starts a text with a capital letter, unless it starts with the name of a setting.

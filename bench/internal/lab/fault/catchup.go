@@ -210,8 +210,11 @@ func (inj *Injector) addCatchUps(r *results.EventResult, wasInterrupted bool) (d
 	for _, c := range inj.catchUps {
 		result := inj.followers.CatchUp(c.period)
 		format := "node %d caught up"
-		if !result.Done {
+		switch {
+		case !result.Done:
 			format = "node %d still had not caught up"
+		case result.WasNotBehind:
+			format = "node %d was not behind"
 		}
 		r.Events = append(r.Events, results.Event{
 			OffsetS:     c.start.Add(result.Time).Sub(inj.windowStart).Seconds(),
@@ -220,8 +223,12 @@ func (inj *Injector) addCatchUps(r *results.EventResult, wasInterrupted bool) (d
 		})
 
 		seconds := result.Time.Seconds()
-		if seconds >= r.CatchUpS {
+		if result.WasNotBehind && r.CatchUpS == 0 {
+			r.CatchUpSource = results.NotBehind
+		}
+		if seconds > r.CatchUpS {
 			r.CatchUpS = seconds
+			r.CatchUpSource = ""
 			if inj.bed.IsInstrumented { // other nodes do not count their snapshots
 				r.CatchUpSource = sourceOf(result)
 			}

@@ -6,12 +6,14 @@ import (
 	"encoding/hex"
 	"io"
 	"os"
+	"path/filepath"
 	"runtime"
 	"runtime/debug"
 	"slices"
 	"strings"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
+	"github.com/prometheus/procfs"
 
 	"raftlab/bench/internal/results"
 	"raftlab/internal/process"
@@ -48,6 +50,21 @@ func Environment(build process.Build) results.Environment {
 	}
 	env.MemoryBytes, _ = memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem)() // 0 if unknown
 	return env
+}
+
+// FileSystem returns the type of the file system that holds a directory, such as ext4, or "" if that is unknown.
+func FileSystem(dir string) string {
+	dir, _ = filepath.Abs(dir)
+	dir, _ = filepath.EvalSymlinks(dir) // "" lies on no mount
+	mounts, _ := procfs.GetMounts()     // only Linux has them
+	var holder procfs.MountInfo
+	for _, m := range mounts { // a later one hides those that it covers
+		if relative, err := filepath.Rel(m.MountPoint, dir); err == nil && filepath.IsLocal(relative) &&
+			len(m.MountPoint) >= len(holder.MountPoint) {
+			holder = *m
+		}
+	}
+	return holder.FSType
 }
 
 // Program identifies the build of this program, whichever its main module is. It reads the whole executable.

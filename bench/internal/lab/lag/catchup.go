@@ -33,6 +33,8 @@ type CatchUp struct {
 	Done, UnderLoad bool
 	// UsedSnapshot reports whether a node that caught up had installed a snapshot on the way.
 	UsedSnapshot bool
+	// WasNotBehind reports that the node had nothing to catch up on. Time is then 0.
+	WasNotBehind bool
 	// Keys is the number of keys that the leader had at the start, or 0 if that is unknown.
 	Keys uint64
 }
@@ -163,10 +165,20 @@ func (m *Monitor) catchUp(p *Period) CatchUp {
 			c.Done = true
 			c.UnderLoad = r.asked <= m.loadEnd
 			c.UsedSnapshot = p.track.hasInstalledSnapshot(p.start, r.answered)
+			if c.Time == 0 || m.missedNothing(p) {
+				return CatchUp{Done: true, UnderLoad: true, WasNotBehind: true}
+			}
 			break
 		}
 	}
 	return c
+}
+
+// missedNothing reports whether a node's process had applied the goal of a period even before that began.
+func (m *Monitor) missedNothing(p *Period) bool {
+	return slices.ContainsFunc(p.track.readings[min(p.track.restarted, p.from):p.from], func(r reading) bool {
+		return r.answered <= p.start && !r.isRival && r.applied >= m.log[p.goal].applied
+	})
 }
 
 // hasInstalledSnapshot reports whether a response between two times has shown a new snapshot. It looks beyond

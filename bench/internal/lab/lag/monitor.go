@@ -62,6 +62,8 @@ type track struct {
 	node     *cluster.Node
 	readings []reading
 	latest   *driver.Observation // nil until the node has responded since it last returned
+	// restarted is the position of the first reading of the node's current process.
+	restarted int
 	// installed is the node's count of snapshots at its last reading.
 	installed uint64
 	// isFaulted is true while an event keeps the node from following the leader.
@@ -109,6 +111,7 @@ func (m *Monitor) trackOf(n *cluster.Node) *track {
 			t.node = n
 			t.latest = nil
 			t.installed = 0
+			t.restarted = len(t.readings)
 		}
 		return t
 	}

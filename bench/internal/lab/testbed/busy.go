@@ -126,7 +126,9 @@ func (p *BusyPeriods) Keep(keeps func(results.Resource) bool) {
 func (p *BusyPeriods) Busiest() results.Utilizations {
 	var all, busiest results.Utilizations
 	for resource, busy := range p.busy {
-		all = append(all, results.Utilization{Resource: resource, Busy: float64(busy) / float64(p.elapsed[resource])})
+		if elapsed := p.elapsed[resource]; elapsed > 0 { // a period can be an instant of virtual time
+			all = append(all, results.Utilization{Resource: resource, Busy: float64(busy) / float64(elapsed)})
+		}
 	}
 	for _, ofKind := range all.ByKind() {
 		busiest = append(busiest, ofKind[0])

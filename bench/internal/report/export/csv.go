@@ -73,8 +73,8 @@ func WriteCSVWarnings(w io.Writer, reports []*report.Report) error {
 		if caveat, ok := r.Run.RecoveryCaveat(); ok {
 			text.WriteString(printable.Line(prefix+caveat.String()) + "\n")
 		}
-		if calls := r.Run.DirectCalls(); calls != "" {
-			text.WriteString(printable.Line(prefix+calls) + "\n")
+		if note := r.Run.SetupNote(); note != "" {
+			text.WriteString(printable.Line(prefix+note) + "\n")
 		}
 		for _, violation := range r.Run.Violations() {
 			text.WriteString(printable.Line(prefix+"VIOLATION: "+violation) + "\n")
@@ -224,7 +224,7 @@ func (row csvRow) sideOfPair() string {
 func (row csvRow) censoredMetrics() string {
 	var names []string
 	for _, m := range results.Metrics {
-		if !row.Failed && row.Metrics[m.Key].Censored {
+		if e := row.Metrics[m.Key]; !row.Failed && (e.Censored || e.Optimistic && !m.HigherIsBetter) {
 			names = append(names, m.Name)
 		}
 	}
@@ -235,7 +235,7 @@ func (row csvRow) censoredMetrics() string {
 func (row csvRow) optimisticMetrics() string {
 	var names []string
 	for _, m := range results.Metrics {
-		if row.Worked() && row.Metrics[m.Key].Optimistic {
+		if row.Worked() && row.Metrics[m.Key].Optimistic && m.HigherIsBetter {
 			names = append(names, m.Name)
 		}
 	}

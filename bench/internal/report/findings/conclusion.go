@@ -68,6 +68,8 @@ func concludeNoData(r *report.Report, result *answer.Result) string {
 		return "Nothing was measured: there are no valid trials."
 	case slices.ContainsFunc(result.Variants(), func(id string) bool { return r.Variant(id).MissesRate() }):
 		return "No variant handles this load."
+	case slices.ContainsFunc(result.Variants(), func(id string) bool { return r.Variant(id).NotBehind }):
+		return "The node was not behind, so there is no catch-up to compare."
 	case results.IsLatency(result.Metric):
 		return fmt.Sprintf("No variant has a value for %s: too many operations failed.", quantity)
 	}

@@ -238,6 +238,9 @@ func (m measurement) downtime(r *report.Report) string {
 
 // catchUp gives the time that a node took to catch up, and from what it did. It returns "" if no node had to.
 func (m measurement) catchUp() string {
+	if m.NotBehind {
+		return "none: the node was not behind"
+	}
 	counts := map[results.CatchUpSource]int{}
 	for _, t := range m.trials {
 		counts[t.CatchUpSource]++

@@ -13,7 +13,6 @@ import (
 	"raftlab/bench/internal/report/tables"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/param"
-	"raftlab/bench/internal/results/warning"
 	"raftlab/bench/internal/stats"
 	"raftlab/internal/humanize"
 )
@@ -21,9 +20,6 @@ import (
 // OfRateCurve words the run of a curve of rates.
 func OfRateCurve(r *report.Report) report.Findings {
 	f := newFindings(r, func(curve *answer.Result) string { return describeRates(r, curve) })
-	for i := range f.Results {
-		f.Results[i].Remarks = append(doubtRate(r, &r.Answer.Results[i]), f.Results[i].Remarks...)
-	}
 	f.Stats = rateStats(r)
 	f.Metric = results.MetricThroughput
 	f.Chart = plot.Saturation(r, results.MetricP50) // every report has the one of p99
@@ -51,7 +47,7 @@ func highestSustained(r *report.Report, curve *answer.Result) (sustained, next *
 		if v.Failed || v.MissesRate() || slices.ContainsFunc(r.Summary.Failures, isOwn) {
 			break
 		}
-		if !v.Inconclusive {
+		if !v.Inconclusive && !v.NeedsAllCPU() {
 			sustained = v
 			next = nil
 		}
@@ -67,7 +63,7 @@ func describeRates(r *report.Report, curve *answer.Result) string {
 		return "No rate has a valid trial."
 	case sustained == nil && next.Worked() && next.MissesRate():
 		return fmt.Sprintf("%s even at %s.", phrase.RateLimit(next), formatRate(next))
-	case sustained == nil && next.Inconclusive:
+	case sustained == nil && (next.Inconclusive || next.NeedsAllCPU()):
 		return "No rate is known to be sustained."
 	case sustained == nil:
 		return fmt.Sprintf("The lowest rate, %s, was not sustained.", formatRate(next))
@@ -83,22 +79,13 @@ func describeRates(r *report.Report, curve *answer.Result) string {
 	case next == nil || !next.Worked():
 	case next.OutOfClients:
 		return fmt.Sprintf("%s at %s. %s.", phrase.RateLimit(next), formatRate(next), text)
+	case next.NeedsAllCPU():
+		return fmt.Sprintf("%s. A real node may not sustain %s, which took nearly all of the simulated CPU.",
+			text, formatRate(next))
 	case next.Inconclusive:
 		return fmt.Sprintf("%s. The window is too short to tell whether %s can be sustained.", text, formatRate(next))
 	}
 	return text + "."
-}
-
-// doubtRate quotes the warning that a simulation may overestimate the highest sustained rate of a curve. It
-// returns nil if there is none.
-func doubtRate(r *report.Report, curve *answer.Result) []string {
-	sustained, _ := highestSustained(r, curve)
-	for _, w := range r.Summary.Warnings {
-		if w.Kind == warning.OptimisticRate && sustained != nil && slices.Contains(w.Variants, sustained.Variant.ID) {
-			return []string{"However, " + w.Fact() + "."}
-		}
-	}
-	return nil
 }
 
 // formatRate formats the rate that a variant offers.
@@ -178,7 +165,7 @@ func rateRow(v *answer.VariantSummary, metrics []string, hasIntervals bool) []st
 	status := v.Status()
 	switch {
 	case status != answer.StatusOK:
-	case v.Inconclusive:
+	case v.Inconclusive, v.NeedsAllCPU():
 		status = "inconclusive"
 	default:
 		status = ""

@@ -46,7 +46,7 @@ func LoadConditions(r *report.Report) []doc.Block {
 	if r.Run.Variants[0].Rate() > 0 {
 		loop = "open loop"
 	}
-	setup := phrase.Join(" · ", loop, describeHardware(r), c.DirectCalls)
+	setup := phrase.Join(" · ", loop, describeHardware(r), c.SetupNote)
 	var items []doc.Property
 	for _, p := range c.Presets {
 		items = append(items, doc.Property{Name: "Preset", Value: p.Summary()})

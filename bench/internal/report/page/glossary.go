@@ -32,7 +32,7 @@ var terms = []doc.Property{
 	{
 		Name: "95% CI, min–max",
 		Value: "Values are geometric means over the repetitions, and percentiles cover the operations of all " +
-			"trials. With four or five repetitions, their range usually replaces the 95% confidence interval (CI).",
+			"trials. With up to five repetitions, their range usually replaces the 95% confidence interval (CI).",
 	},
 	{
 		Name: "baseline",

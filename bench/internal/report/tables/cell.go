@@ -34,6 +34,9 @@ func (c *column) cell(v *answer.VariantSummary) Cell {
 			out.Range = phrase.Range(e, c.format)
 		}
 	}
+	if c.Key == results.MetricCatchUp && v.NotBehind {
+		out.Text = "not behind"
+	}
 	if c.Key == results.MetricFailedOps {
 		if v.Errors > 0 {
 			out.Tone = doc.Bad

@@ -98,7 +98,7 @@ func describeFailure(v *answer.VariantSummary) doc.Paragraph {
 
 // storageDescriptions explains the values of storage, whose names are not self-explanatory.
 var storageDescriptions = map[string]string{
-	param.StorageWAL.Value:    "the Raft log is in a write-ahead log on disk",
+	param.StorageWAL.Value:    "the Raft log is in a write-ahead log",
 	param.StorageMemory.Value: "the Raft log is in memory",
 }
 

@@ -54,8 +54,8 @@ func writeBenchfmtHeader(b *strings.Builder, run *results.Run) {
 	if caveat, ok := run.RecoveryCaveat(); ok {
 		fmt.Fprintf(b, "# %s\n", caveat)
 	}
-	if calls := run.DirectCalls(); calls != "" {
-		fmt.Fprintf(b, "# %s\n", calls)
+	if note := run.SetupNote(); note != "" {
+		fmt.Fprintf(b, "# %s\n", note)
 	}
 	fmt.Fprintf(b, "goos: %s\ngoarch: %s\npkg: raftlab/bench\n", env.OS, env.Arch)
 	if env.CPU != results.Unavailable {

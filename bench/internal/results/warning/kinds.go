@@ -10,7 +10,6 @@ const (
 	Censored            Kind = "censored"
 	HiddenDowntime      Kind = "hidden-downtime"
 	CoordinatedOmission Kind = "coordinated-omission"
-	OptimisticRate      Kind = "optimistic-rate"
 	RateInconclusive    Kind = "rate-inconclusive"
 	FewSamples          Kind = "few-samples"
 	InvalidTrials       Kind = "invalid-trials"
@@ -114,10 +113,6 @@ var wordings = []wording{
 		kind:   CoordinatedOmission,
 		fact:   "{{.metric}} was measured in a closed loop, which hides stalls (coordinated omission)",
 		remedy: "measure latency at a fixed rate, such as --rate {{.rate}}",
-	},
-	{
-		kind: OptimisticRate,
-		fact: "a real node may not sustain {{.rate}}, which took nearly all of the simulated CPU",
 	},
 	{
 		kind:   RateInconclusive,
@@ -232,7 +227,7 @@ var wordings = []wording{
 	{
 		kind:   NoFsyncs,
 		fact:   "no node called Host.Sync, so storage=wal and the emulated disk had no effect",
-		remedy: "call it in place of each fsync",
+		remedy: "call it in place of each fsync, or use storage=memory",
 	},
 	{
 		kind: Errors, // an error that does not come from gRPC has the code Unknown, which says nothing

@@ -1,6 +1,7 @@
 package compare_test
 
 import (
+	"io"
 	"regexp"
 	"slices"
 	"strings"
@@ -12,9 +13,13 @@ import (
 	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/diff"
+	"raftlab/bench/internal/report/export"
 	"raftlab/bench/internal/report/page"
 	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/report/plot"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/warning"
+	"raftlab/bench/internal/study/compare"
 	"raftlab/bench/internal/study/gate"
 	"raftlab/bench/internal/testsupport/reporttest"
 	"raftlab/bench/internal/testsupport/runtest"
@@ -131,6 +136,9 @@ func TestScatteredThroughputHasNoMean(t *testing.T) {
 	}
 	assert.NotContains(t, outputsOf(t, withThroughputs("multi-process", 66, 374, 379))["terminal"], "-58%")
 
+	r := reporttest.NewReport(withThroughputs("multi-process", 66, 374, 379))
+	assert.Regexp(t, `class="line[^"]*" d="M[^"L]*M`, string(plot.Curve(r, &r.Summary.Curves[0]).HTML()), "a broken line")
+
 	simulated := reporttest.NewReport(withThroughputs("simulated", 66, 374, 379))
 	assert.Regexp(t, `211 .*-58%`, reporttest.RenderText(t, simulated), "its trials differ only by chance")
 }
@@ -187,4 +195,52 @@ func TestRatioOfUpperBoundsHasOnlyADirection(t *testing.T) {
 	a := reporttest.NewReport(limitedByCPU(runtest.Quiet, runtest.Quiet))
 	b := reporttest.NewReport(limitedByCPU(runtest.Quiet, runtest.Scaled(0.72, runtest.Quiet)))
 	assert.Regexp(t, `at most 1k +at most 720 +lower`, compareRuns(t, a, b))
+}
+
+func TestWALOnTmpfsIsNoDisk(t *testing.T) {
+	for _, tt := range []struct {
+		fileSystem, storage, topology string
+		isNamed                       bool
+	}{
+		{fileSystem: "tmpfs", storage: "wal", topology: "multi-process", isNamed: true},
+		{fileSystem: "ext4", storage: "wal", topology: "multi-process"},
+		{fileSystem: "tmpfs", storage: "memory", topology: "multi-process"},
+		{fileSystem: "tmpfs", storage: "wal", topology: "simulated"},
+	} {
+		run := reporttest.RunAt(1000)
+		run.Environment.FileSystem = tt.fileSystem
+		for _, v := range run.Variants {
+			v.Config["storage"] = tt.storage
+			v.Config["topology"] = tt.topology
+		}
+		outputs := outputsOf(t, run)
+		outputs["CSV"] = reporttest.Render(t, func(w io.Writer) error {
+			return export.WriteCSVWarnings(w, []*report.Report{reporttest.NewReport(run)})
+		})
+		for format, output := range outputs {
+			assert.Equal(t, tt.isNamed, strings.Contains(output, "WAL on tmpfs"), "%s: %+v", format, tt)
+		}
+	}
+}
+
+func TestNodeThatWasNotBehindIsAResult(t *testing.T) {
+	run := runtest.WithMetric(results.MetricCatchUp, reporttest.RunAt(1000))
+	runtest.EditTrials(run, "", func(t *results.Trial) { t.CatchUpSource = results.NotBehind })
+	assert.NoError(t, compare.Study{}.Outcome(reporttest.NewReport(run)))
+	for format, output := range outputsOf(t, run) {
+		if format != "CSV" { // its cell is empty
+			assert.Contains(t, output, "The node was not behind", format)
+		}
+	}
+}
+
+// A window that has ended before its snapshots or losses can overstate a throughput by any factor.
+func TestSpentBudgetLeavesNoVerdict(t *testing.T) {
+	for phase, want := range map[string]answer.Kind{"warm-up": answer.UseGood, "window": answer.Inconclusive} {
+		run := runtest.Comparison(runtest.Throughputs{"a=x": runtest.Quiet, "a=y": runtest.Scaled(2, runtest.Quiet)})
+		runtest.EditTrials(run, "v02", func(t *results.Trial) {
+			t.Warnings.Add(warning.BudgetSpent.New("phase", phase, "flag", "--duration", "needed", 3, "name", "snapshots"))
+		})
+		assert.Equal(t, want, runtest.FirstResult(run).Kind, phase)
+	}
 }

@@ -154,19 +154,23 @@ func TestDowntimeNamesTheFailureDetectorThatShortensIt(t *testing.T) {
 	}
 }
 
-func TestRateAtTheLimitOfASimulatedCPUIsDoubted(t *testing.T) {
+func TestLatencyAtTheLimitOfASimulatedCPUIsABound(t *testing.T) {
 	run, trial := newLoad()
 	trial.Utilization = results.Utilizations{{Resource: results.Resource{Kind: results.ResourceNodeCPU}, Busy: 0.98}}
-	assert.NotContains(t, digest(t, run), "a real node", "a closed loop has no rate")
+	assert.NotContains(t, digest(t, run), "at least", "the throughput of a closed loop is the bound")
 	run.Variants[0].Config["rate"] = "1000"
-	assert.Contains(t, digest(t, run), "! a real node may not sustain rate=1000")
+	assert.Contains(t, digest(t, run), "Latency p50 at least ")
 }
 
 func TestCatchUpNamesItsSource(t *testing.T) {
 	run, trial := newLoad()
 	assert.NotContains(t, digest(t, run), "Catch-up")
 
+	trial.CatchUpSource = results.NotBehind
+	assert.Contains(t, digest(t, run), "Catch-up none: the node was not behind")
+
 	trial.CatchUpS = 1.5
+	trial.CatchUpSource = ""
 	assert.NotContains(t, digest(t, run), "1.5 s, from", "an older run has not recorded it")
 	trial.CatchUpSource = results.FromLog
 	assert.Contains(t, digest(t, run), "Catch-up 1.5 s, from the log")

@@ -105,8 +105,8 @@ func TestConclusionIsTheHighestSustainedRate(t *testing.T) {
 	assert.Equal(t, "The lowest rate, 1k ops/s, was not sustained.", r.Findings.Results[0].Text)
 }
 
-func TestRateAtTheLimitOfASimulatedCPUIsDoubted(t *testing.T) {
-	const doubt = "a real node may not sustain rate=8000"
+func TestRateAtTheLimitOfASimulatedCPUIsNotSustained(t *testing.T) {
+	const doubt = "was 1k ops/s, with a p99 of"
 	for busy, want := range map[float64]int{0.5: 0, 0.98: 1} {
 		r := twoCurves()
 		for _, id := range []string{"v01", "v03"} { // the first is overloaded, which says enough
@@ -116,6 +116,6 @@ func TestRateAtTheLimitOfASimulatedCPUIsDoubted(t *testing.T) {
 		}
 		all.Analyze(r)
 		assert.Equal(t, want, strings.Count(r.Conclusions()[0].Statement(), doubt))
-		assert.Len(t, r.Summary.Warnings, want)
+		assert.Equal(t, want, strings.Count(r.Conclusions()[0].Statement(), "A real node may not sustain 8k ops/s"))
 	}
 }
