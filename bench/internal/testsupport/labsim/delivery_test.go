@@ -21,7 +21,7 @@ type mixedLoad struct {
 	rate                float64 // 0 for a closed loop
 	writeRatio          float64
 	meanSize, bandwidth float64 // in bytes, and in bytes per second
-	// rarestShare is the share of the largest size, which has about half of all bytes.
+	// rarestShare is the share of the largest size, which has the most bytes.
 	rarestShare float64
 }
 
@@ -30,10 +30,11 @@ const mixedLinkDelay = 2 * ms
 func drawMixedLoad(r *rand.Rand) mixedLoad {
 	l := mixedLoad{writeRatio: oneOf(r, 1, 1, 0.5, 0.2), rarestShare: 1}
 	sizes := 1 + r.IntN(4)
+	step := oneOf(r, 2, 3) // each size is so many powers of 2 rarer than the one before, and larger by one more
 	var parts []string
 	var totalWeight float64
 	for i := range sizes {
-		weight, size := float64(int(1000)>>(2*i)), kiB<<(3*i)
+		weight, size := float64(int(1000)>>(step*i)), kiB<<((step+1)*i)
 		parts = append(parts, fmt.Sprintf("%d:%v", size, weight))
 		totalWeight += weight
 		l.meanSize += weight * float64(size)
@@ -46,7 +47,8 @@ func drawMixedLoad(r *rand.Rand) mixedLoad {
 		mix = fmt.Sprint(kiB)
 	}
 
-	capacity := oneOf[float64](r, 60, 200) // in ops/s
+	// A preload gives up after 30 s without a response, so the link carries the largest value in less.
+	capacity := max(oneOf[float64](r, 60, 200), 1/(l.rarestShare*l.writeRatio*25)) // in ops/s
 	l.bandwidth = capacity * l.writeRatio * l.meanSize
 	l.flags = fmt.Sprintf("--value-size %s --keys %d --key-distribution %s --link-delay %v --link-bandwidth %.0fB/s "+
 		"--duration %s", mix, sizes+oneOf(r, 0, 0, 1, 7), oneOf(r, "uniform", "zipfian", "latest", "sequential"),
