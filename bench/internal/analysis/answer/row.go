@@ -57,7 +57,7 @@ const (
 	ReasonTradeOff       Reason = "trade-off"           // it differs in guarantees, or wins only in some respects
 	ReasonUnexercised    Reason = "unexercised"         // the load cannot tell it from another variant
 	ReasonNotASetting    Reason = "not-a-setting"       // it changes the hardware, the load or the design
-	ReasonChance         Reason = "chance"              // the baseline fails only at times, and it may have been lucky not to
+	ReasonChance         Reason = "chance"              // it may have escaped the baseline's failure by luck
 	ReasonNotEveryLoad   Reason = "not-every-load"      // it is good, but was not measured under every load
 )
 

@@ -69,8 +69,8 @@ func AchievedRate(v *answer.VariantSummary) string {
 		agent = v.Variant.Field(param.Clients.Name).Flag() + " can send only"
 	}
 	achieved := "a part"
-	if rate := v.Metrics[results.MetricThroughput].Center; rate > 0 {
-		achieved = humanize.Count(rate)
+	if rate := v.Metrics[results.MetricThroughput]; rate.Center > 0 {
+		achieved = Estimate(results.MetricByKey(results.MetricThroughput), rate)
 	}
 	return fmt.Sprintf("%s %s of %s ops/s", agent, achieved, humanize.Count(v.Variant.Rate()))
 }

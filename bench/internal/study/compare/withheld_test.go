@@ -32,11 +32,11 @@ func outputsOf(t *testing.T, run *results.Run) map[string]string {
 	t.Helper()
 	r := reporttest.NewReport(run)
 	digest := page.Digest(r)
-	var row string
+	var csv []string
 	for _, cells := range reporttest.ReadCSV(t, run) {
 		for heading, cell := range cells {
 			if cell != "" {
-				row += heading + "=" + cell + " "
+				csv = append(csv, heading+"="+cell)
 			}
 		}
 	}
@@ -45,7 +45,7 @@ func outputsOf(t *testing.T, run *results.Run) map[string]string {
 		"Markdown": reporttest.Unwrap(reporttest.Render(t, digest.WriteMarkdown)),
 		"page":     reporttest.Unwrap(markup.ReplaceAllString(reporttest.RenderHTML(t, r), " ")),
 		"JSON":     reporttest.Unwrap(reporttest.RenderJSON(t, r)),
-		"CSV":      row,
+		"CSV":      strings.Join(csv, " "),
 	}
 }
 

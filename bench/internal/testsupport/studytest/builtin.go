@@ -56,7 +56,8 @@ func Simulate(t *testing.T, e *experiment.Experiment, seed uint64) *results.Run 
 			trial.DowntimeNs = ns
 			trial.CatchUpS = float64(ns) / 1e9
 			trial.Response = runtest.Overall(results.Latency{
-				Count: trial.Operations, MeanNs: float64(ns), P50Ns: ns, P90Ns: 2 * ns, P99Ns: 3 * ns, P999Ns: 4 * ns, MaxNs: 5 * ns,
+				Count:  trial.Operations,
+				MeanNs: float64(ns), P50Ns: ns, P90Ns: 2 * ns, P99Ns: 3 * ns, P999Ns: 4 * ns, MaxNs: 5 * ns,
 			})
 			for _, op := range v.ReportedOperations() {
 				trial.Response[op] = trial.Response[results.AllOperations]
