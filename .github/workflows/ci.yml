@@ -19,6 +19,6 @@ jobs:
           go-version: "1.26"
           cache-dependency-path: |
             go.sum
-            bench/stores/go.sum
+            bench/stores/servers/go.sum
       # The runner has Chrome.
       - run: .ci/run

@@ -14,6 +14,9 @@ type Host struct {
 	ID int
 	// Peers has the address of every node, in the form IP:port. Peers[ID-1] is this node's own.
 	Peers []string
+	// Joins reports that the node is no initial member. It must not form a cluster, but wait until the leader
+	// contacts it; see [Joiner]. That also holds when it restarts.
+	Joins bool
 	// Settings holds the variant's settings. It has the type of [System.Settings], and must not be modified.
 	Settings any
 
@@ -69,4 +72,12 @@ type Hasher interface {
 	// Hash returns a hash of the state machine, which must not be empty, and the position in the log that it belongs
 	// to. That may be an index, or the number of commands applied. Nodes at the same position must have the same hash.
 	Hash() (applied uint64, hash []byte)
+}
+
+// Joiner is an optional interface for a [Node]. Without it, the event join fails.
+type Joiner interface {
+	// AddLearner adds a node to the cluster as a member without a vote, and returns once that is committed. The lab
+	// calls it on the leader, after it has started that node with [Host.Joins]. It repeats the call after an error,
+	// so a node that is a member already is no error. [Host.Dial] reaches addr, although Peers may lack it.
+	AddLearner(ctx context.Context, id int, addr string) error
 }

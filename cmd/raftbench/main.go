@@ -8,6 +8,11 @@
 // 4 inconclusive; 5 no valid trial; 130 interrupted.
 package main
 
-import "raftlab/bench/raftbench"
+import (
+	"raftlab/bench/raftbench"
+	"raftlab/bench/stores/etcdraft"
+	"raftlab/bench/stores/hashicorp"
+)
 
-func main() { raftbench.Main() }
+// The libraries are linked here and not in Main, so that a program with a copy of an adapter can keep its name.
+func main() { raftbench.Main(hashicorp.System(), etcdraft.System()) }

@@ -24,7 +24,7 @@ type Settings struct {
 	SnapshotThreshold int           `setting:"snapshot-threshold" role:"tuning" default:"8192" min:"1" usage:"minimum number of entries between snapshots; takes effect only with a short snapshot-interval" source:"raft.Config.SnapshotThreshold"`
 	SnapshotInterval  time.Duration `setting:"snapshot-interval" role:"tuning" default:"2m" min:"5ms" usage:"minimum time between snapshots" source:"raft.Config.SnapshotInterval"`
 
-	// These configure the processes of ../raftnode. A copy of this package does not need them.
+	// These configure the processes of ../servers/raftnode. A copy of this package does not need them.
 	GOGC       int `setting:"gogc" role:"tuning" needs:"topology=multi-process" default:"0" usage:"garbage collection target percentage; higher values trade memory for CPU time; 0 adjusts it to the live heap, as raftkv does" source:"GOGC"`
 	GOMAXPROCS int `setting:"gomaxprocs" role:"tuning" needs:"topology=multi-process" default:"0" usage:"number of cores that run Go code; 0 for all" source:"GOMAXPROCS"`
 }

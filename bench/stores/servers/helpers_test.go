@@ -20,7 +20,7 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"raftlab/bench/internal/load"
-	"raftlab/bench/stores/internal/options"
+	"raftlab/bench/stores/servers/internal/options"
 	"raftlab/bench/target"
 	"raftlab/kv/setting"
 )
@@ -29,7 +29,7 @@ var allStores = []*store{etcd, nats, hashicorpProcesses, dragonboat}
 
 // TestMain makes the tests use the servers that `make build-stores` has built.
 func TestMain(m *testing.M) {
-	bin, err := filepath.Abs("../../bin")
+	bin, err := filepath.Abs("../../../bin")
 	if err != nil {
 		log.Fatal(err)
 	}

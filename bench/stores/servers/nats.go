@@ -9,7 +9,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/stores/internal/options"
+	"raftlab/bench/stores/servers/internal/options"
 	"raftlab/bench/target"
 	"raftlab/kv/setting"
 )

@@ -25,7 +25,7 @@ import (
 // A user must be able to copy either directory into a module of their own.
 func TestExamplesUseOnlyThePublicAPI(t *testing.T) {
 	for _, dir := range []string{"hashicorp", "etcdraft"} {
-		pkg, err := build.ImportDir(dir, 0)
+		pkg, err := build.ImportDir("../"+dir, 0)
 		require.NoError(t, err)
 		for _, path := range append(pkg.Imports, pkg.TestImports...) {
 			if strings.HasPrefix(path, "raftlab/") {

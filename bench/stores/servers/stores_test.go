@@ -16,7 +16,7 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/stores/hashicorp"
-	"raftlab/bench/stores/internal/options"
+	"raftlab/bench/stores/servers/internal/options"
 	"raftlab/bench/target"
 	"raftlab/kv/setting"
 )

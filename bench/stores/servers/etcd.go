@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/stores/internal/options"
+	"raftlab/bench/stores/servers/internal/options"
 	"raftlab/kv/setting"
 )
 

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"raftlab/bench/stores/hashicorp"
-	"raftlab/bench/stores/internal/options"
+	"raftlab/bench/stores/servers/internal/options"
 	"raftlab/bench/target"
 	"raftlab/internal/timer"
 	"raftlab/kv/setting"

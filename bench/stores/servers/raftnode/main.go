@@ -19,7 +19,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"raftlab/bench/stores/hashicorp"
-	"raftlab/bench/stores/internal/options"
+	"raftlab/bench/stores/servers/internal/options"
 	"raftlab/kv/node"
 	"raftlab/kv/setting"
 	kvv1 "raftlab/proto/raftlab/kv/v1"

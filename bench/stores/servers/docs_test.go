@@ -19,7 +19,7 @@ import (
 // codeBlock returns the first block of a language below a heading of docs/libraries.md.
 func codeBlock(t *testing.T, heading, language string) string {
 	t.Helper()
-	root, err := filepath.Abs("../..")
+	root, err := filepath.Abs("../../..")
 	require.NoError(t, err)
 	page, err := os.ReadFile(filepath.Join(root, "docs", "libraries.md"))
 	require.NoError(t, err)
@@ -58,7 +58,7 @@ func runCommands(t *testing.T, dir, commands string) *results.Run {
 }
 
 func TestDocumentedSettings(t *testing.T) {
-	run := runCommands(t, "../..", codeBlock(t, "Vary a store's settings", "sh")+" --profile-duration 1s")
+	run := runCommands(t, "../../..", codeBlock(t, "Vary a store's settings", "sh")+" --profile-duration 1s")
 	var profiles []string
 	for _, trial := range run.Trials {
 		profiles = append(profiles, trial.Profiles...)
@@ -68,18 +68,18 @@ func TestDocumentedSettings(t *testing.T) {
 
 func TestDocumentedRealLibrary(t *testing.T) {
 	out := printable.ShellQuote(filepath.Join(t.TempDir(), "run"))
-	output := runScript(t, "../..", codeBlock(t, "Run the real library", "sh")+" --out "+out)
+	output := runScript(t, "../../..", codeBlock(t, "Run the real library", "sh")+" --out "+out)
 	assert.Contains(t, output, "pre-vote=true")
 }
 
 // The example of package target is a whole program, but for its name.
 func TestExampleOfProcesses(t *testing.T) {
-	example, err := os.ReadFile("../target/example_test.go")
+	example, err := os.ReadFile("../../target/example_test.go")
 	require.NoError(t, err)
 	program := strings.NewReplacer("package target_test", "package main", "Example_processes", "main")
 	dir := t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "main.go"), []byte(program.Replace(string(example))), 0o600))
-	root, err := filepath.Abs("../..")
+	root, err := filepath.Abs("../../..")
 	require.NoError(t, err)
 	t.Setenv("PATH", filepath.Join(root, "bin")+string(filepath.ListSeparator)+os.Getenv("PATH"))
 	runCommands(t, dir, `go mod init mybench
