@@ -22,6 +22,7 @@
 // A field is a setting if it has a setting tag. All other tags are optional.
 //
 //	setting  the name of the setting
+//	aliases  other names that Lookup accepts, separated by commas
 //	usage    help text
 //	default  the value that SetDefaults assigns, in the syntax of Setting.Set
 //	values   the allowed values, separated by commas

@@ -52,6 +52,7 @@ func parseTag(tag reflect.StructTag) Setting {
 	role := Role(tag.Get("role"))
 	return Setting{
 		Name:             tag.Get("setting"),
+		Aliases:          splitList(tag.Get("aliases")),
 		Usage:            tag.Get("usage"),
 		Source:           tag.Get("source"),
 		Values:           splitList(tag.Get("values")),
@@ -78,7 +79,7 @@ func parseTag(tag reflect.StructTag) Setting {
 // tagKeys are the keys that parseTag reads, and those of the common encodings.
 var tagKeys = []string{
 	"setting", "usage", "source", "values", "group", "role", "scope", "because", "when", "auto", "evidence", "limit",
-	"saves", "synonyms", "default", "min", "max", "nonzero", "needs", "json", "yaml", "toml",
+	"saves", "aliases", "synonyms", "default", "min", "max", "nonzero", "needs", "json", "yaml", "toml",
 }
 
 // tagPair matches one key:"value" of a struct tag, whose keys package reflect cannot list.

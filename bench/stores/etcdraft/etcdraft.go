@@ -32,14 +32,14 @@ func System() target.System {
 // Settings holds the options of the library, and what it leaves to a service. The usage tag of each
 // field documents it.
 type Settings struct {
-	MaxSizePerMsg    setting.Size `setting:"max-size-per-msg" role:"tuning" default:"1MiB" min:"1" max:"1GiB" usage:"maximum size of the entries in an append, unless it has only one" source:"raft.Config.MaxSizePerMsg"`
-	MaxInflightMsgs  int          `setting:"max-inflight-msgs" role:"tuning" default:"256" min:"1" max:"65536" usage:"maximum number of appends in flight to a follower" source:"raft.Config.MaxInflightMsgs"`
-	MaxInflightBytes setting.Size `setting:"max-inflight-bytes" role:"tuning" default:"0" usage:"maximum size of the appends in flight to a follower; at least max-size-per-msg, or 0 for no limit" source:"raft.Config.MaxInflightBytes"`
+	MaxSizePerMsg    setting.Size `setting:"MaxSizePerMsg" aliases:"max-size-per-msg,append-size" role:"tuning" default:"1MiB" min:"1" max:"1GiB" usage:"maximum size of the entries in an append, unless it has only one" source:"raft.Config.MaxSizePerMsg"`
+	MaxInflightMsgs  int          `setting:"MaxInflightMsgs" aliases:"max-inflight-msgs,inflight-messages" role:"tuning" default:"256" min:"1" max:"65536" usage:"maximum number of appends in flight to a follower" source:"raft.Config.MaxInflightMsgs"`
+	MaxInflightBytes setting.Size `setting:"MaxInflightBytes" aliases:"max-inflight-bytes,inflight-bytes" role:"tuning" default:"0" usage:"maximum size of the appends in flight to a follower; at least MaxSizePerMsg, or 0 for no limit" source:"raft.Config.MaxInflightBytes"`
 
 	Tick         time.Duration `setting:"tick" role:"guarantee" default:"100ms" min:"1ms" max:"1s" usage:"length of a tick, which is also the interval between heartbeats" source:"raft.Node.Tick"`
-	ElectionTick int           `setting:"election-tick" role:"guarantee" default:"10" min:"2" usage:"minimum number of ticks without contact with the leader before a follower starts an election" source:"raft.Config.ElectionTick"`
-	PreVote      bool          `setting:"pre-vote" role:"tuning" default:"false" usage:"raise the term only if a quorum would grant its votes, so that a returning node does not depose the leader" source:"raft.Config.PreVote"`
-	CheckQuorum  bool          `setting:"check-quorum" role:"tuning" default:"false" usage:"a leader steps down if it has not heard from a quorum, and a follower refuses its vote while it hears from a leader" source:"raft.Config.CheckQuorum"`
+	ElectionTick int           `setting:"ElectionTick" aliases:"election-tick,election-ticks" role:"guarantee" default:"10" min:"2" usage:"minimum number of ticks without contact with the leader before a follower starts an election" source:"raft.Config.ElectionTick"`
+	PreVote      bool          `setting:"PreVote" aliases:"pre-vote" role:"tuning" default:"false" usage:"raise the term only if a quorum would grant its votes, so that a returning node does not depose the leader" source:"raft.Config.PreVote"`
+	CheckQuorum  bool          `setting:"CheckQuorum" aliases:"check-quorum" role:"tuning" default:"false" usage:"a leader steps down if it has not heard from a quorum, and a follower refuses its vote while it hears from a leader" source:"raft.Config.CheckQuorum"`
 
 	SnapshotCount  int `setting:"snapshot-count" role:"tuning" default:"10000" min:"1" usage:"number of entries between snapshots" source:"raft.MemoryStorage.CreateSnapshot"`
 	CatchUpEntries int `setting:"snapshot-catchup-entries" role:"tuning" default:"10000" usage:"number of entries that stay in the log after a snapshot; a follower that needs older ones gets the snapshot" source:"raft.MemoryStorage.Compact"`
@@ -48,7 +48,7 @@ type Settings struct {
 // config returns the library's configuration, without an ID, a storage or a logger.
 func (s *Settings) config() (*raft.Config, error) {
 	if s.MaxInflightBytes != 0 && s.MaxInflightBytes < s.MaxSizePerMsg {
-		return nil, fmt.Errorf("max-inflight-bytes=%v is below max-size-per-msg=%v: raise it, or lower the latter",
+		return nil, fmt.Errorf("MaxInflightBytes=%v is below MaxSizePerMsg=%v: raise it, or lower the latter",
 			s.MaxInflightBytes, s.MaxSizePerMsg)
 	}
 	return &raft.Config{

@@ -11,18 +11,18 @@ import (
 // Settings holds the options of hashicorp/raft, under the library's names and with its defaults. The
 // usage tag of each field documents it.
 type Settings struct {
-	MaxAppendEntries int           `setting:"max-append-entries" role:"tuning" default:"64" min:"1" max:"1024" usage:"maximum number of entries per AppendEntries RPC; also limits the writes that share an fsync" source:"raft.Config.MaxAppendEntries"`
-	BatchApplyCh     bool          `setting:"batch-apply-ch" role:"tuning" default:"false" usage:"buffer up to max-append-entries writes so that the leader can batch them, as Vault does" source:"raft.Config.BatchApplyCh"`
-	MaxRPCsInFlight  int           `setting:"max-rpcs-in-flight" role:"tuning" default:"2" min:"1" max:"1024" usage:"maximum number of RPCs in flight to a follower; 1 disables pipelining" source:"raft.NetworkTransportConfig.MaxRPCsInFlight"`
-	CommitTimeout    time.Duration `setting:"commit-timeout" role:"tuning" default:"50ms" min:"1ms" usage:"idle time after which the leader sends its commit index to followers" source:"raft.Config.CommitTimeout"`
+	MaxAppendEntries int           `setting:"MaxAppendEntries" aliases:"max-append-entries,append-count" role:"tuning" default:"64" min:"1" max:"1024" usage:"maximum number of entries per AppendEntries RPC; also limits the writes that share an fsync" source:"raft.Config.MaxAppendEntries"`
+	BatchApplyCh     bool          `setting:"BatchApplyCh" aliases:"batch-apply-ch" role:"tuning" default:"false" usage:"buffer up to MaxAppendEntries writes so that the leader can batch them, as Vault does" source:"raft.Config.BatchApplyCh"`
+	MaxRPCsInFlight  int           `setting:"MaxRPCsInFlight" aliases:"max-rpcs-in-flight,inflight-messages" role:"tuning" default:"2" min:"1" max:"1024" usage:"maximum number of RPCs in flight to a follower; 1 disables pipelining" source:"raft.NetworkTransportConfig.MaxRPCsInFlight"`
+	CommitTimeout    time.Duration `setting:"CommitTimeout" aliases:"commit-timeout" role:"tuning" default:"50ms" min:"1ms" usage:"idle time after which the leader sends its commit index to followers" source:"raft.Config.CommitTimeout"`
 
-	HeartbeatTimeout   time.Duration `setting:"heartbeat-timeout" role:"guarantee" default:"1s" min:"10ms" max:"10s" usage:"time without contact with the leader before a follower starts an election" source:"raft.Config.HeartbeatTimeout"`
-	ElectionTimeout    time.Duration `setting:"election-timeout" role:"guarantee" auto:"true" min:"0|10ms" usage:"time before a candidate starts another election; 0 for heartbeat-timeout, which is also the minimum" source:"raft.Config.ElectionTimeout"`
-	LeaderLeaseTimeout time.Duration `setting:"leader-lease-timeout" role:"guarantee" auto:"true" min:"0|5ms" usage:"time without contact with a quorum before a leader steps down; at most heartbeat-timeout, and 0 for half of it" source:"raft.Config.LeaderLeaseTimeout"`
+	HeartbeatTimeout   time.Duration `setting:"HeartbeatTimeout" aliases:"heartbeat-timeout" role:"guarantee" default:"1s" min:"10ms" max:"10s" usage:"time without contact with the leader before a follower starts an election" source:"raft.Config.HeartbeatTimeout"`
+	ElectionTimeout    time.Duration `setting:"ElectionTimeout" aliases:"election-timeout" role:"guarantee" auto:"true" min:"0|10ms" usage:"time before a candidate starts another election; 0 for HeartbeatTimeout, which is also the minimum" source:"raft.Config.ElectionTimeout"`
+	LeaderLeaseTimeout time.Duration `setting:"LeaderLeaseTimeout" aliases:"leader-lease-timeout" role:"guarantee" auto:"true" min:"0|5ms" usage:"time without contact with a quorum before a leader steps down; at most HeartbeatTimeout, and 0 for half of it" source:"raft.Config.LeaderLeaseTimeout"`
 
-	TrailingLogs      int           `setting:"trailing-logs" role:"tuning" default:"10240" usage:"number of entries that stay in the log after a snapshot; a follower that needs older ones gets the snapshot" source:"raft.Config.TrailingLogs"`
-	SnapshotThreshold int           `setting:"snapshot-threshold" role:"tuning" default:"8192" min:"1" usage:"minimum number of entries between snapshots; takes effect only with a short snapshot-interval" source:"raft.Config.SnapshotThreshold"`
-	SnapshotInterval  time.Duration `setting:"snapshot-interval" role:"tuning" default:"2m" min:"5ms" usage:"minimum time between snapshots" source:"raft.Config.SnapshotInterval"`
+	TrailingLogs      int           `setting:"TrailingLogs" aliases:"trailing-logs" role:"tuning" default:"10240" usage:"number of entries that stay in the log after a snapshot; a follower that needs older ones gets the snapshot" source:"raft.Config.TrailingLogs"`
+	SnapshotThreshold int           `setting:"SnapshotThreshold" aliases:"snapshot-threshold" role:"tuning" default:"8192" min:"1" usage:"minimum number of entries between snapshots; takes effect only with a short SnapshotInterval" source:"raft.Config.SnapshotThreshold"`
+	SnapshotInterval  time.Duration `setting:"SnapshotInterval" aliases:"snapshot-interval" role:"tuning" default:"2m" min:"5ms" usage:"minimum time between snapshots" source:"raft.Config.SnapshotInterval"`
 
 	// These configure the processes of ../servers/raftnode. A copy of this package does not need them.
 	GOGC       int `setting:"gogc" role:"tuning" needs:"topology=multi-process" default:"0" usage:"garbage collection target percentage; higher values trade memory for CPU time; 0 adjusts it to the live heap, as raftkv does" source:"GOGC"`
@@ -44,10 +44,10 @@ func (s *Settings) config() (*raft.Config, error) {
 
 	switch {
 	case cfg.ElectionTimeout < cfg.HeartbeatTimeout:
-		return nil, fmt.Errorf("election-timeout=%v is below heartbeat-timeout=%v: raise it, or leave it unset",
+		return nil, fmt.Errorf("ElectionTimeout=%v is below HeartbeatTimeout=%v: raise it, or leave it unset",
 			cfg.ElectionTimeout, cfg.HeartbeatTimeout)
 	case cfg.LeaderLeaseTimeout > cfg.HeartbeatTimeout:
-		return nil, fmt.Errorf("leader-lease-timeout=%v exceeds heartbeat-timeout=%v: lower it, or leave it unset",
+		return nil, fmt.Errorf("LeaderLeaseTimeout=%v exceeds HeartbeatTimeout=%v: lower it, or leave it unset",
 			cfg.LeaderLeaseTimeout, cfg.HeartbeatTimeout)
 	}
 	return cfg, nil
