@@ -33,6 +33,7 @@ func FromSystem(system target.System) *Driver {
 	}
 
 	hosted := processes
+	hosted.Design = system.Design
 	hosted.Supports = Support{Topologies: topologies, Hardware: true, Events: true, Status: true, Hosted: true}
 	hosted.Backend = hostedBackend{system: &system}
 	if system.Start == nil {
