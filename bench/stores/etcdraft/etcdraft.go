@@ -36,6 +36,12 @@ type Settings struct {
 	MaxInflightMsgs  int          `setting:"MaxInflightMsgs" aliases:"max-inflight-msgs,inflight-messages" role:"tuning" default:"256" min:"1" max:"65536" usage:"maximum number of appends in flight to a follower" source:"raft.Config.MaxInflightMsgs"`
 	MaxInflightBytes setting.Size `setting:"MaxInflightBytes" aliases:"max-inflight-bytes,inflight-bytes" role:"tuning" default:"0" usage:"maximum size of the appends in flight to a follower; at least MaxSizePerMsg, or 0 for no limit" source:"raft.Config.MaxInflightBytes"`
 
+	MaxCommittedSizePerReady setting.Size `setting:"MaxCommittedSizePerReady" aliases:"max-committed-size-per-ready" role:"tuning" default:"0" nonzero:"64MiB" usage:"maximum size of the committed entries that the state machine gets at a time, unless it is only one; 0 for MaxSizePerMsg" source:"raft.Config.MaxCommittedSizePerReady"`
+	AsyncStorageWrites       bool         `setting:"AsyncStorageWrites" aliases:"async-storage-writes" role:"tuning" default:"false" usage:"write the log and apply entries in goroutines of their own, so that the Raft loop does not wait for fsyncs" source:"raft.Config.AsyncStorageWrites"`
+
+	MaxRequestSize     setting.Size `setting:"max-request-size" aliases:"max-request-bytes" role:"guarantee" default:"0" usage:"maximum size of the key and the value of a put; 0 for no limit"`
+	InflightReadRounds int          `setting:"inflight-read-rounds" role:"tuning" default:"0" max:"65536" usage:"maximum number of ReadIndex rounds in flight; the gets that wait for one share it; 0 gives each get its own" source:"raft.Node.ReadIndex"`
+
 	Tick         time.Duration `setting:"tick" role:"guarantee" default:"100ms" min:"1ms" max:"1s" usage:"length of a tick, which is also the interval between heartbeats" source:"raft.Node.Tick"`
 	ElectionTick int           `setting:"ElectionTick" aliases:"election-tick,election-ticks" role:"guarantee" default:"10" min:"2" usage:"minimum number of ticks without contact with the leader before a follower starts an election" source:"raft.Config.ElectionTick"`
 	PreVote      bool          `setting:"PreVote" aliases:"pre-vote" role:"tuning" default:"false" usage:"raise the term only if a quorum would grant its votes, so that a returning node does not depose the leader" source:"raft.Config.PreVote"`
@@ -55,6 +61,8 @@ func (s *Settings) config() (*raft.Config, error) {
 		MaxSizePerMsg:             uint64(s.MaxSizePerMsg),
 		MaxInflightMsgs:           s.MaxInflightMsgs,
 		MaxInflightBytes:          uint64(s.MaxInflightBytes),
+		MaxCommittedSizePerReady:  uint64(s.MaxCommittedSizePerReady),
+		AsyncStorageWrites:        s.AsyncStorageWrites,
 		MaxUncommittedEntriesSize: 1 << 30,
 		HeartbeatTick:             1,
 		ElectionTick:              s.ElectionTick,
@@ -63,3 +71,6 @@ func (s *Settings) config() (*raft.Config, error) {
 		DisableProposalForwarding: true, // the clients look for the leader themselves
 	}, nil
 }
+
+// electionTimeout returns the shortest time for which a follower waits for its leader.
+func (s *Settings) electionTimeout() time.Duration { return time.Duration(s.ElectionTick) * s.Tick }

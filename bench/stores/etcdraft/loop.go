@@ -10,14 +10,21 @@ import (
 	"raftlab/bench/target"
 )
 
-// run is the loop of the library's README. It returns nil once ctx is done.
+// run is the loop of the library's README. It runs until it fails or ctx is done.
 func (n *node) run(ctx context.Context) error {
 	// Node 1 campaigns at once, and the others wait for its first term, so it wins the first election.
 	hasCampaigned := func() bool { return n.Status().Term > bootstrapTerm }
 	if n.host.ID == 1 && !hasCampaigned() {
-		if err := n.raft.Campaign(context.WithoutCancel(ctx)); err != nil {
+		if err := n.raft.Campaign(ctx); err != nil {
 			return err
 		}
+	}
+
+	handle := n.handleReady
+	if n.settings.AsyncStorageWrites {
+		workers := startWorkers(ctx, n)
+		defer workers.stop()
+		handle = workers.handleReady
 	}
 
 	ticker := time.NewTicker(n.settings.Tick)
@@ -29,24 +36,23 @@ func (n *node) run(ctx context.Context) error {
 				n.raft.Tick()
 			}
 		case rd := <-n.raft.Ready():
-			if err := n.handleReady(&rd); err != nil {
+			n.updateStatus(func(s *target.Status) {
+				if rd.SoftState != nil {
+					s.IsLeader = rd.RaftState == raft.StateLeader
+				}
+				s.Term = max(s.Term, rd.GetTerm()) // 0 if the hard state has not changed
+			})
+			if err := handle(&rd); err != nil {
 				return err
 			}
-			n.raft.Advance()
 		case <-ctx.Done():
-			return nil
+			return ctx.Err()
 		}
 	}
 }
 
+// handleReady does all the work of a Ready before it returns. async.go has the alternative.
 func (n *node) handleReady(rd *raft.Ready) error {
-	n.updateStatus(func(s *target.Status) {
-		if rd.SoftState != nil {
-			s.IsLeader = rd.RaftState == raft.StateLeader
-		}
-		s.Term = max(s.Term, rd.GetTerm()) // 0 if the hard state has not changed
-	})
-
 	// A leader may write to its disk in parallel with its followers: section 10.2.1 of the Raft thesis.
 	// Any other node must first store what its messages promise.
 	var early, late []*raftpb.Message
@@ -58,41 +64,16 @@ func (n *node) handleReady(rd *raft.Ready) error {
 	if err := n.transport.send(early); err != nil {
 		return err
 	}
-	if err := n.save(rd); err != nil {
+	if err := n.save(write{snapshot: rd.Snapshot, entries: rd.Entries, hardState: rd.HardState}); err != nil {
 		return err
 	}
 	if err := n.transport.send(late); err != nil {
 		return err
 	}
 
-	if !raft.IsEmptySnap(rd.Snapshot) {
-		if err := n.restore(rd.Snapshot); err != nil {
-			return err
-		}
+	if err := n.apply(update{snapshot: rd.Snapshot, entries: rd.CommittedEntries, reads: rd.ReadStates}); err != nil {
+		return err
 	}
-	n.apply(rd.CommittedEntries)
-	n.releaseReads(rd.ReadStates)
-	return n.snapshotIfDue()
-}
-
-// apply applies committed entries, each of which is a requestID and a put. The members never change.
-func (n *node) apply(entries []*raftpb.Entry) {
-	for _, entry := range entries {
-		if data := entry.GetData(); len(data) > 0 { // a new leader appends an empty entry
-			id := requestID(data)
-			n.state.apply(data[len(id):])
-			n.complete(id, nil)
-		}
-		n.updateStatus(func(s *target.Status) { s.Applied = entry.GetIndex() })
-	}
-}
-
-// releaseReads completes the confirmed reads whose index has been applied, and keeps the others.
-func (n *node) releaseReads(confirmed []raft.ReadState) {
-	n.reads = append(n.reads, confirmed...)
-	applied := n.Status().Applied
-	for len(n.reads) > 0 && n.reads[0].Index <= applied {
-		n.complete(requestID(n.reads[0].RequestCtx), nil)
-		n.reads = n.reads[1:]
-	}
+	n.raft.Advance()
+	return nil
 }

@@ -11,8 +11,10 @@ import (
 	"sync"
 
 	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
 
 	"raftlab/bench/target"
+	"raftlab/kv/setting"
 )
 
 var (
@@ -29,12 +31,16 @@ type node struct {
 	storage   *raft.MemoryStorage // the same one after a restart
 	transport *transport
 	state     *stateMachine
+	rounds    *readRounds // nil if each get has its own
 
 	stop    context.CancelFunc
 	stopped chan struct{} // closed when the loop has returned
 
-	// Only the loop uses these.
+	hardState *raftpb.HardState // the latest one; only the goroutine that calls save uses it
+
+	// Only the goroutine that calls apply uses these.
 	snapshotIndex uint64
+	appliedTerm   uint64           // of the last entry applied
 	reads         []raft.ReadState // confirmed by a quorum, but ahead of the state machine
 
 	mu     sync.Mutex
@@ -77,27 +83,51 @@ func startNode(h *target.Host) (target.Node, error) {
 
 	ctx, cancel := context.WithCancel(context.Background())
 	n.stop = cancel
+	if limit := n.settings.InflightReadRounds; limit > 0 {
+		n.rounds = newReadRounds(limit, func() error { return n.readIndex(ctx) })
+	}
 	go func() {
 		defer close(n.stopped)
-		if err := n.run(ctx); err != nil {
-			cfg.Logger.Panic(err) // a node that cannot store its state must not go on
-		}
+		n.must(n.run(ctx))
 	}()
 	return n, nil
 }
 
+// must panics if a goroutine of the node has ended for another reason than Stop. A node that cannot store
+// its state must not go on.
+func (n *node) must(err error) {
+	if !errors.Is(err, context.Canceled) {
+		log.Panicf("node %d: %v", n.host.ID, err)
+	}
+}
+
 // Put implements target.Node.
 func (n *node) Put(ctx context.Context, key, value []byte) error {
+	size, limit := setting.Size(len(key)+len(value)), n.settings.MaxRequestSize
+	if limit > 0 && size > limit {
+		return target.Permanent(fmt.Errorf(
+			"a put of %d bytes, with its key, exceeds max-request-size=%v: raise that, or use smaller values", size, limit))
+	}
 	return n.request(ctx, func(id []byte) error { return n.raft.Propose(ctx, encodePut(id, key, value)) })
 }
 
 // Get implements target.Node with ReadIndex, so it writes nothing to the log.
 func (n *node) Get(ctx context.Context, key []byte) (value []byte, found bool, err error) {
-	if err := n.request(ctx, func(id []byte) error { return n.raft.ReadIndex(ctx, id) }); err != nil {
+	if n.rounds != nil {
+		err = n.rounds.wait()
+	} else {
+		err = n.readIndex(ctx)
+	}
+	if err != nil {
 		return nil, false, err
 	}
 	value, found = n.state.get(key)
 	return value, found, nil
+}
+
+// readIndex returns once the state machine has every write that was committed before the call.
+func (n *node) readIndex(ctx context.Context) error {
+	return n.request(ctx, func(id []byte) error { return n.raft.ReadIndex(ctx, id) })
 }
 
 // request has submit pass a new ID to the library, and waits until the loop completes that ID.

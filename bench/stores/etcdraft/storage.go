@@ -29,16 +29,20 @@ func (n *node) openStorage() error {
 	}
 	n.storage = n.host.Saved.(*raft.MemoryStorage)
 
-	hardState, _, err := n.storage.InitialState()
+	stored, _, err := n.storage.InitialState()
 	if err != nil {
 		return err
 	}
-	n.updateStatus(func(s *target.Status) { s.Term = hardState.GetTerm() })
 	snapshot, err := n.storage.Snapshot()
 	if err != nil {
 		return err
 	}
-	return n.restore(snapshot)
+	// With AsyncStorageWrites, a snapshot can be saved before the commit index that it contains. The
+	// library would panic.
+	commit := max(stored.GetCommit(), snapshot.GetMetadata().GetIndex())
+	n.hardState = &raftpb.HardState{Term: new(stored.GetTerm()), Vote: new(stored.GetVote()), Commit: &commit}
+	n.updateStatus(func(s *target.Status) { s.Term = stored.GetTerm() })
+	return errors.Join(n.storage.SetHardState(n.hardState), n.restore(snapshot))
 }
 
 // newStorage returns a storage whose snapshot lists the members, as RawNode.Bootstrap recommends.
@@ -64,28 +68,42 @@ func (n *node) members() *raftpb.ConfState {
 	return members
 }
 
-// save stores the snapshot, the entries and the hard state of a Ready with one fsync.
-func (n *node) save(rd *raft.Ready) error {
-	hasSnapshot := !raft.IsEmptySnap(rd.Snapshot)
-	if rd.MustSync || hasSnapshot { // a new commit index alone needs none
-		size := len(rd.Snapshot.GetData())
-		for _, entry := range rd.Entries {
+// write is what a Ready adds to the storage. Any part of it may be empty.
+type write struct {
+	snapshot  *raftpb.Snapshot
+	entries   []*raftpb.Entry
+	hardState *raftpb.HardState
+}
+
+// save stores writes in their order, with at most one fsync. A new commit index alone needs none.
+func (n *node) save(writes ...write) error {
+	size, mustSync := 0, false
+	for _, w := range writes {
+		previous := n.hardState
+		if !raft.IsEmptyHardState(w.hardState) {
+			n.hardState = w.hardState
+		}
+		mustSync = mustSync || raft.MustSync(n.hardState, previous, len(w.entries)) || !raft.IsEmptySnap(w.snapshot)
+		size += len(w.snapshot.GetData())
+		for _, entry := range w.entries {
 			size += len(entry.GetData())
 		}
+	}
+	if mustSync {
 		n.host.Sync(size)
 	}
 
-	if hasSnapshot {
-		if err := n.storage.ApplySnapshot(rd.Snapshot); err != nil {
+	for _, w := range writes {
+		if !raft.IsEmptySnap(w.snapshot) {
+			if err := n.storage.ApplySnapshot(w.snapshot); err != nil {
+				return err
+			}
+		}
+		if err := n.storage.Append(w.entries); err != nil {
 			return err
 		}
 	}
-	if !raft.IsEmptyHardState(rd.HardState) {
-		if err := n.storage.SetHardState(rd.HardState); err != nil {
-			return err
-		}
-	}
-	return n.storage.Append(rd.Entries)
+	return n.storage.SetHardState(n.hardState)
 }
 
 // restore replaces the state machine with a snapshot.
@@ -98,8 +116,8 @@ func (n *node) restore(snapshot *raftpb.Snapshot) error {
 	return nil
 }
 
-// snapshotIfDue saves a snapshot and compacts the log. As in raftexample, the loop waits for that, and
-// disregards what the followers still need.
+// snapshotIfDue saves a snapshot and compacts the log. As in raftexample, no entry is applied
+// meanwhile, and the compaction disregards what the followers still need.
 func (n *node) snapshotIfDue() error {
 	applied := n.Status().Applied
 	if applied-n.snapshotIndex < uint64(n.settings.SnapshotCount) {
@@ -110,7 +128,8 @@ func (n *node) snapshotIfDue() error {
 		return err
 	}
 	n.host.Sync(len(data))
-	if _, err := n.storage.CreateSnapshot(applied, n.members(), data); err != nil {
+	_, err = n.storage.CreateSnapshot(applied, n.members(), data)
+	if err != nil && !errors.Is(err, raft.ErrSnapOutOfDate) { // the leader's may have overtaken it
 		return err
 	}
 	n.snapshotIndex = applied

@@ -1,0 +1,48 @@
+package etcdraft
+
+import (
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+
+	"raftlab/bench/target"
+)
+
+// update is what a Ready holds for the state machine. Any part of it may be empty.
+type update struct {
+	snapshot *raftpb.Snapshot
+	entries  []*raftpb.Entry  // committed
+	reads    []raft.ReadState // confirmed by a quorum
+}
+
+// apply brings the state machine up to date, and completes the requests that have waited for that.
+func (n *node) apply(u update) error {
+	if !raft.IsEmptySnap(u.snapshot) {
+		if err := n.restore(u.snapshot); err != nil {
+			return err
+		}
+	}
+	for _, entry := range u.entries {
+		if data := entry.GetData(); len(data) > 0 { // a new leader appends an empty entry
+			id := requestID(data)
+			n.state.apply(data[len(id):])
+			n.complete(id, nil)
+		}
+		n.appliedTerm = entry.GetTerm()
+		n.updateStatus(func(s *target.Status) { s.Applied = entry.GetIndex() })
+	}
+	n.releaseReads(u.reads)
+	return n.snapshotIfDue()
+}
+
+// releaseReads completes the confirmed reads whose index has been applied, and keeps the others.
+func (n *node) releaseReads(confirmed []raft.ReadState) {
+	n.reads = append(n.reads, confirmed...)
+	status := n.Status()
+	if n.appliedTerm != status.Term { // a single voter confirms reads with an outdated index: pitfall 21
+		return
+	}
+	for len(n.reads) > 0 && n.reads[0].Index <= status.Applied {
+		n.complete(requestID(n.reads[0].RequestCtx), nil)
+		n.reads = n.reads[1:]
+	}
+}
