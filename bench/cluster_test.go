@@ -311,7 +311,7 @@ func (t *testbed) readCounters(tb testing.TB) counters {
 	for _, n := range nodes {
 		observation, err := t.monitor.Observe(tb.Context(), n)
 		require.NoError(tb, err)
-		total.chunks += observation.Counters[results.CounterAppendChunks]
+		total.chunks += observation.Totals()[results.CounterAppendChunks]
 		if n.Local() == nil {
 			require.NotNil(tb, observation.Usage, "resource usage of node %d", n.ID)
 			total.allocatedBytes += observation.Usage.GetAllocatedBytes()

@@ -29,7 +29,7 @@ func Adopt(endpoints []string, processes []*Process, findLeader func(ctx context
 		if i < len(processes) {
 			n.PID = processes[i].PID
 			if processes[i].cmd != nil {
-				n.child = processes[i]
+				c.runAsChild(n, processes[i])
 			}
 		}
 		c.nodes = append(c.nodes, n)

@@ -8,11 +8,8 @@ import (
 	"slices"
 	"syscall"
 
-	"raftlab/internal/dial"
-	"raftlab/internal/shaper"
 	"raftlab/internal/subprocess"
 	"raftlab/kv/node"
-	labv1 "raftlab/proto/raftlab/lab/v1"
 	"raftlab/transport"
 )
 
@@ -28,34 +25,10 @@ func (c *Cluster) SetFaults(ctx context.Context, n *Node, peers []uint64, faults
 			return fmt.Errorf("set faults on node %d: node %d is not one of its peers", n.ID, id)
 		}
 	}
-	var err error
-	switch {
-	case n.local != nil:
-		err = n.local.SetFaults(peers, faults)
-	case n.hosted != nil:
-		err = n.hosted.setFaults(peers, faults)
-	default:
-		err = c.callLab(n, func(lab labv1.LabClient) error {
-			_, err := lab.SetFaults(ctx, &labv1.SetFaultsRequest{PeerIds: peers, Faults: node.FaultsToProto(faults)})
-			return err
-		})
-	}
-	if err != nil {
+	if err := c.runnerOf(n).setFaults(ctx, peers, faults); err != nil {
 		return fmt.Errorf("set faults on node %d: %w", n.ID, err)
 	}
 	return nil
-}
-
-// callLab connects to the debug port of n for one call. It returns [ErrUnsupported] if n has no such port.
-func (c *Cluster) callLab(n *Node, call func(labv1.LabClient) error) error {
-	if n.DebugAddr == "" {
-		return ErrUnsupported
-	}
-	conn, err := dial.To(n.DebugAddr, c.cfg.Certificate.DialOption(0))
-	if err != nil {
-		return err
-	}
-	return errors.Join(call(labv1.NewLabClient(conn)), conn.Close())
 }
 
 // SetFaultsAround replaces the faults on all links from and to n, for example to partition it from
@@ -134,19 +107,7 @@ func (c *Cluster) setLinksFrom(ctx context.Context, n *Node, faultsTo func(peer 
 // SetDiskFaults fails if the faults are invalid or the node has no WAL. The error wraps
 // [ErrUnsupported] unless the node runs in this process or has a debug port.
 func (c *Cluster) SetDiskFaults(ctx context.Context, n *Node, faults node.DiskFaults) error {
-	var err error
-	switch {
-	case n.local != nil:
-		err = n.local.SetDiskFaults(faults)
-	case n.hosted != nil:
-		n.hosted.host.SetDiskFaults(shaper.DiskFaults(faults))
-	default:
-		err = c.callLab(n, func(lab labv1.LabClient) error {
-			_, err := lab.SetDiskFaults(ctx, &labv1.SetDiskFaultsRequest{DelayNanos: int64(faults.Delay), Stall: faults.Stall})
-			return err
-		})
-	}
-	if err != nil {
+	if err := c.runnerOf(n).setDiskFaults(ctx, faults); err != nil {
 		return fmt.Errorf("set disk faults on node %d: %w", n.ID, err)
 	}
 	return nil

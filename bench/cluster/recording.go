@@ -3,10 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"math"
 	"time"
-
-	"google.golang.org/grpc"
 
 	labv1 "raftlab/proto/raftlab/lab/v1"
 )
@@ -17,20 +14,7 @@ import (
 // StartRecording fails if maxEvents is out of range. The error wraps [ErrUnsupported] unless n runs in this
 // process or has a debug port.
 func (c *Cluster) StartRecording(ctx context.Context, n *Node, at time.Time, maxEvents int) error {
-	var err error
-	if n.local != nil {
-		err = n.local.StartRecording(at, maxEvents)
-	} else {
-		req := &labv1.StartRecordingRequest{MaxEvents: int64(maxEvents)}
-		if !at.IsZero() {
-			req.StartUnixNanos = at.UnixNano()
-		}
-		err = c.callLab(n, func(lab labv1.LabClient) error {
-			_, err := lab.StartRecording(ctx, req)
-			return err
-		})
-	}
-	if err != nil {
+	if err := c.runnerOf(n).startRecording(ctx, at, maxEvents); err != nil {
 		return fmt.Errorf("start recording on node %d: %w", n.ID, err)
 	}
 	return nil
@@ -41,17 +25,9 @@ func (c *Cluster) StartRecording(ctx context.Context, n *Node, at time.Time, max
 //
 // The error wraps [ErrUnsupported] unless n runs in this process or has a debug port.
 func (c *Cluster) StopRecording(ctx context.Context, n *Node) (*labv1.Recording, error) {
-	if n.local != nil {
-		return n.local.StopRecording(), nil
-	}
-	var resp *labv1.StopRecordingResponse
-	err := c.callLab(n, func(lab labv1.LabClient) (err error) {
-		// The budget bounds the response, which can exceed gRPC's default limit.
-		resp, err = lab.StopRecording(ctx, &labv1.StopRecordingRequest{}, grpc.MaxCallRecvMsgSize(math.MaxInt32))
-		return err
-	})
+	recording, err := c.runnerOf(n).stopRecording(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("stop recording on node %d: %w", n.ID, err)
 	}
-	return resp.GetRecording(), nil
+	return recording, nil
 }

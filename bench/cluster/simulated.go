@@ -49,12 +49,11 @@ func (c *Cluster) startSimulatedNode(cfg node.Config) (*Node, error) {
 	}
 
 	disconnect := func() { network.Disconnect(host, false) }
-	n, err := startLocalNode(opts)
+	n, err := c.startLocalNode(opts, disconnect)
 	if err != nil {
 		disconnect()
 		return nil, err
 	}
-	n.disconnect = disconnect
 	n.cpu = cpu
 	return n, nil
 }

@@ -42,6 +42,9 @@ func (c *Cluster) RestartWith(ctx context.Context, id uint64, cfg node.Config) (
 		return nil, fmt.Errorf("node %d is still running", id)
 	}
 
+	if err := previous.runner.awaitStop(ctx); err != nil {
+		return nil, err
+	}
 	n, err := c.startLateNode(ctx, id, previous, cfg)
 	if err != nil {
 		return nil, err
@@ -60,7 +63,7 @@ func (c *Cluster) startLateNode(ctx context.Context, id uint64, previous *Node, 
 	case c.isAdopted, c.cfg.StartHosted != nil && previous == nil:
 		return nil, ErrUnsupported
 	case c.cfg.StartHosted != nil:
-		return c.restartHosted(ctx, previous)
+		return c.startHosted(ctx, c.bootHost(id))
 	}
 	cfg := c.cfg
 	cfg.Node = shared
@@ -125,7 +128,7 @@ func (c *Cluster) startOnLoopback(ctx context.Context, previous *Node, cfg node.
 		if c.cfg.Topology == MultiProcess {
 			n, err = c.startChildNode(ctx, cfg)
 		} else {
-			n, err = startLocalNode(node.Options{Config: cfg})
+			n, err = c.startLocalNode(node.Options{Config: cfg}, func() {})
 		}
 		if err == nil {
 			return n, nil
@@ -139,15 +142,20 @@ func (c *Cluster) startOnLoopback(ctx context.Context, previous *Node, cfg node.
 	return nil, err
 }
 
-func startLocalNode(opts node.Options) (*Node, error) {
-	n, err := node.New(opts)
+// startLocalNode starts raftkv in this process. A kill begins with a call of disconnect.
+func (c *Cluster) startLocalNode(opts node.Options, disconnect func()) (*Node, error) {
+	local, err := node.New(opts)
 	if err != nil {
 		return nil, err
 	}
-	if err := n.Start(); err != nil {
+	if err := local.Start(); err != nil {
 		return nil, err
 	}
-	return &Node{ID: n.ID(), Addr: n.Addr(), PeerAddr: n.PeerAddr(), HTTPAddr: n.HTTPAddr(), local: n}, nil
+	n := &Node{
+		ID: local.ID(), Addr: local.Addr(), PeerAddr: local.PeerAddr(), HTTPAddr: local.HTTPAddr(), done: local.Done(),
+	}
+	n.runner = localRunner{remoteRunner: remoteRunner{cluster: c, node: n}, local: local, disconnect: disconnect}
+	return n, nil
 }
 
 func (c *Cluster) startChildNode(ctx context.Context, cfg node.Config) (*Node, error) {
@@ -158,15 +166,14 @@ func (c *Cluster) startChildNode(ctx context.Context, cfg node.Config) (*Node, e
 	if err != nil {
 		return nil, err
 	}
-	return &Node{
+	return c.runAsChild(&Node{
 		ID:        cfg.ID,
 		Addr:      child.ready.Addr,
 		PeerAddr:  child.ready.PeerAddr,
 		DebugAddr: child.ready.DebugAddr,
 		HTTPAddr:  child.ready.HTTPAddr,
 		PID:       child.PID,
-		child:     child,
-	}, nil
+	}, child), nil
 }
 
 // ServerFlags returns the flags of raftkv serve for the storage, and for all other settings in cfg that

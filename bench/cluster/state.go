@@ -18,8 +18,8 @@ type State struct {
 // to read every key. State fails like [Cluster.Status], and if another node responds in place of n, as
 // it may if an external cluster advertises addresses that mean something else on this host.
 func (c *Cluster) State(ctx context.Context, n *Node, withHash bool) (State, error) {
-	if n.hosted != nil {
-		return n.hosted.state(ctx, withHash)
+	if c.admin == nil {
+		return State{}, ErrUnsupported
 	}
 	st, err := c.admin.Status(ctx, n.Addr, withHash)
 	if err != nil {

@@ -66,6 +66,29 @@ func Call[R any](ctx context.Context, h *Host, handle func() (response R, payloa
 	}
 }
 
+// Run calls the code of a host on behalf of the lab, so the call takes no delay and no bandwidth. That code may
+// never return, so Run also fails with [ErrRefused], [ErrReset] or the error of ctx.
+func Run[R any](ctx context.Context, h *Host, fn func() (R, error)) (R, error) {
+	var none, result R
+	if !h.IsAlive() {
+		return none, ErrRefused
+	}
+	done := make(chan error, 1)
+	h.Go(func() {
+		var err error
+		result, err = fn()
+		done <- err
+	})
+	select {
+	case err := <-done:
+		return result, err
+	case <-h.Done():
+		return none, ErrReset
+	case <-ctx.Done():
+		return none, ctx.Err()
+	}
+}
+
 // AbandonCalls makes clients give up on the requests that the host is handling now. It affects no later [Call].
 func (h *Host) AbandonCalls() { close(*h.abandoned.Swap(new(make(chan struct{})))) }
 

@@ -104,15 +104,15 @@ func TestAddresses(t *testing.T) {
 func TestEachDirectionHasItsOwnLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b := boot(t, Hardware{})
-		a.SetFaults(2, transport.Faults{Delay: 20 * ms})
-		b.SetFaults(1, transport.Faults{Bandwidth: 1e6})
+		a.SetFaults([]uint64{2}, transport.Faults{Delay: 20 * ms})
+		b.SetFaults([]uint64{1}, transport.Faults{Bandwidth: 1e6})
 		var near, far net.Conn
 		assertAbout(t, 20*ms, timeOf(func() { near, far = connect(t, a, b) }))
 		assertAbout(t, 20*ms, transfer(t, near, far, 100))
 		assertAbout(t, 100*ms, transfer(t, far, near, 100_000))
 
-		assert.EqualValues(t, 100, a.LinkCounters(2)["wire_sent_bytes"])
-		assertAbout(t, 100*ms, time.Duration(b.LinkCounters(1)["link_busy_nanos"]))
+		assert.EqualValues(t, 100, a.LinkCounters()[2]["wire_sent_bytes"])
+		assertAbout(t, 100*ms, time.Duration(b.LinkCounters()[1]["link_busy_nanos"]))
 	})
 }
 
@@ -121,8 +121,8 @@ func TestPartitionHoldsBackBytesAndDials(t *testing.T) {
 		a, b := boot(t, Hardware{})
 		near, far := connect(t, a, b)
 		partition := func(from, to *Host) {
-			from.SetFaults(to.ID(), transport.Faults{Partition: true})
-			time.AfterFunc(2500*ms, func() { from.SetFaults(to.ID(), transport.Faults{}) })
+			from.SetFaults([]uint64{uint64(to.ID())}, transport.Faults{Partition: true})
+			time.AfterFunc(2500*ms, func() { from.SetFaults([]uint64{uint64(to.ID())}, transport.Faults{}) })
 		}
 		partition(a, b)
 		assertAbout(t, 2500*ms, transfer(t, near, far, 100))
@@ -162,7 +162,7 @@ func TestBytesInFlightDieWithTheirHost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b := boot(t, Hardware{})
 		near, far := connect(t, a, b)
-		a.SetFaults(2, transport.Faults{Delay: 20 * ms})
+		a.SetFaults([]uint64{2}, transport.Faults{Delay: 20 * ms})
 		_, err := near.Write([]byte("lost"))
 		require.NoError(t, err)
 		require.NoError(t, near.Close())

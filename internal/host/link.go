@@ -2,6 +2,7 @@ package host
 
 import (
 	"math/rand/v2"
+	"slices"
 	"sync/atomic"
 
 	"raftlab/internal/metric"
@@ -45,13 +46,28 @@ func (l *link) shaper() *shaper.Shaper { return l.state.Load().shaper }
 
 func (l *link) isPartitioned() bool { return l.faults().Partition }
 
-// SetFaults replaces the faults on the link to the host with the given ID. They must be valid. A host knows nothing
-// of messages, so Drop has no effect, and a partition holds the bytes back until it ends, as TCP does.
-func (h *Host) SetFaults(peer int, faults transport.Faults) { h.links[peer-1].setFaults(faults) }
+// SetFaults replaces the faults on the links to the hosts with the given IDs, or on all links if there are none. The
+// faults must be valid. A host knows nothing of messages, so Drop has no effect.
+func (h *Host) SetFaults(peers []uint64, faults transport.Faults) {
+	for i, l := range h.links {
+		if len(peers) == 0 || slices.Contains(peers, uint64(i+1)) {
+			l.setFaults(faults)
+		}
+	}
+}
 
-// LinkCounters is like [Host.Counters] for the link to the host with the given ID.
-func (h *Host) LinkCounters(peer int) map[string]uint64 {
-	l := h.links[peer-1]
+// LinkCounters is like [Host.Counters] for the links to the other hosts, by their IDs.
+func (h *Host) LinkCounters() map[uint64]map[string]uint64 {
+	counters := map[uint64]map[string]uint64{}
+	for i, l := range h.links {
+		if i+1 != h.id {
+			counters[uint64(i+1)] = l.counters()
+		}
+	}
+	return counters
+}
+
+func (l *link) counters() map[string]uint64 {
 	return map[string]uint64{
 		"wire_sent_bytes":        l.sent.Load(),
 		"link_busy_nanos":        uint64(l.busy.Total()),

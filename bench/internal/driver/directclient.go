@@ -87,12 +87,12 @@ func (c *directClient) call(
 // request has the node execute a request if it leads.
 func (n *hostedNode) request(ctx context.Context, execute func(*hostedNode) response) response {
 	r, err := host.Call(ctx, n.host, func() (response, []byte) {
-		if !n.leads() {
+		if !n.isLatestLeader() {
 			return response{err: errNotLeader}, nil
 		}
 		r := execute(n)
 		if r.err != nil {
-			n.Status() // so that no further put fails if it has stepped down
+			n.status() // so that no further put fails if it has stepped down
 		}
 		return r, r.value
 	})

@@ -3,10 +3,12 @@ package driver
 import (
 	"context"
 	"errors"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/results"
 	"raftlab/bench/target"
 	"raftlab/internal/host"
 	"raftlab/kv/client"
@@ -15,6 +17,9 @@ import (
 // statusInterval is how often a node is asked whether it leads. Asking for each request would charge it for a status
 // that may be expensive.
 const statusInterval = 10 * time.Millisecond
+
+// statusTimeout is how long a node may take to report its status.
+const statusTimeout = 10 * time.Second
 
 // hostedBackend implements Backend with the StartNode of a target.System.
 type hostedBackend struct{ system *target.System }
@@ -34,16 +39,9 @@ func (b hostedBackend) Start(ctx context.Context, cfg StartConfig) (*Servers, er
 		return nil, err
 	}
 
-	s := &Servers{Cluster: c, Direct: newDirectClient(nodes, cfg.Cluster.Meter.NewCPU(0))}
-	s.Observe = func(ctx context.Context, n *cluster.Node) (*Observation, error) {
-		st, err := c.Status(ctx, n)
-		if err != nil {
-			return nil, err
-		}
-		return ObservationOf(st), nil
-	}
+	s := &Servers{Cluster: c, Observe: nodes.observe, Direct: newDirectClient(nodes, cfg.Cluster.Meter.NewCPU(0))}
 	if _, canHash := nodes.latest[0].Load().node.(target.Hasher); canHash {
-		s.State = c.State
+		s.State = nodes.state
 	}
 	return s, nil
 }
@@ -99,6 +97,30 @@ func (ns *hostedNodes) startNode(h *host.Host, dir string) (cluster.Hosted, erro
 	return n, nil
 }
 
+// observe is an [ObserveFunc].
+func (ns *hostedNodes) observe(ctx context.Context, member *cluster.Node) (*Observation, error) {
+	n := ns.latest[member.ID-1].Load()
+	if member.Exited() { // n may be its next run
+		return nil, host.ErrRefused
+	}
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	return host.Run(ctx, n.host, func() (*Observation, error) { return n.observe(), nil })
+}
+
+// state is a [StateFunc] for nodes that implement target.Hasher.
+func (ns *hostedNodes) state(ctx context.Context, member *cluster.Node, withHash bool) (cluster.State, error) {
+	if !withHash {
+		o, err := ns.observe(ctx, member)
+		if err != nil {
+			return cluster.State{}, err
+		}
+		return cluster.State{Applied: o.Applied}, nil
+	}
+	n := ns.latest[member.ID-1].Load()
+	return host.Run(ctx, n.host, n.hash)
+}
+
 // hostedNode adapts a target.Node to cluster.Hosted.
 type hostedNode struct {
 	nodes *hostedNodes
@@ -108,15 +130,41 @@ type hostedNode struct {
 
 	// rank is 0 unless the node's latest status says that it leads, and then one more than its term.
 	rank atomic.Uint64
+
+	mu          sync.Mutex
+	highestRank uint64
+	elections   uint64 // the number of terms in which the node has been seen to lead
 }
 
-// Status also moves the clients to the node if it has replaced a leader. One that is partitioned or stalled does not
+// observe returns what the node and its host can tell.
+func (n *hostedNode) observe() *Observation {
+	st := n.status()
+	o := &Observation{
+		IsLeader: st.IsLeader,
+		Term:     st.Term,
+		Applied:  st.Applied,
+		Counters: n.host.Counters(),
+		Links:    n.host.LinkCounters(),
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	o.Counters[results.CounterElections] = n.elections
+	return o
+}
+
+func (n *hostedNode) Leads() (isLeader bool, term uint64) {
+	st := n.status()
+	return st.IsLeader, st.Term
+}
+
+// status also moves the clients to the node if it has replaced a leader. One that is partitioned or stalled does not
 // know that, and would hold their requests for as long as its fault lasts.
-func (n *hostedNode) Status() (isLeader bool, term, applied uint64) {
+func (n *hostedNode) status() target.Status {
 	st := n.node.Status()
 	var rank uint64
 	if st.IsLeader {
 		rank = st.Term + 1
+		n.countElection(rank)
 	}
 	if n.rank.Swap(rank) < rank {
 		for other := range n.nodes.running {
@@ -125,7 +173,16 @@ func (n *hostedNode) Status() (isLeader bool, term, applied uint64) {
 			}
 		}
 	}
-	return st.IsLeader, st.Term, st.Applied
+	return st
+}
+
+func (n *hostedNode) countElection(rank uint64) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if rank > n.highestRank {
+		n.highestRank = rank
+		n.elections++
+	}
 }
 
 // watch keeps the rank up to date until the host is killed.
@@ -133,7 +190,7 @@ func (n *hostedNode) watch() {
 	ticker := time.NewTicker(statusInterval)
 	defer ticker.Stop()
 	for {
-		n.Status()
+		n.status()
 		select {
 		case <-ticker.C:
 		case <-n.host.Done():
@@ -142,8 +199,8 @@ func (n *hostedNode) watch() {
 	}
 }
 
-// leads reports whether the node says that it leads, and no running node says so for a later term.
-func (n *hostedNode) leads() bool {
+// isLatestLeader reports whether the node says that it leads, and no running node says so for a later term.
+func (n *hostedNode) isLatestLeader() bool {
 	rank := n.rank.Load()
 	for other := range n.nodes.running {
 		if other.rank.Load() > rank {
@@ -153,7 +210,7 @@ func (n *hostedNode) leads() bool {
 	return rank > 0
 }
 
-func (n *hostedNode) State() (cluster.State, error) {
+func (n *hostedNode) hash() (cluster.State, error) {
 	hasher, ok := n.node.(target.Hasher)
 	if !ok {
 		return cluster.State{}, errors.New("it has no method Hash")

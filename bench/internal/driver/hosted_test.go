@@ -68,7 +68,9 @@ func TestHostedNodesHaveTheirHardware(t *testing.T) {
 		assert.True(t, o.IsLeader)
 		assert.EqualValues(t, 3, o.Applied)
 		assert.EqualValues(t, 3, o.Counters["wal_fsyncs"])
-		assert.Positive(t, o.Counters[results.CounterWireBytes])
+		_, err = c.Status(t.Context(), c.Node(1))
+		assert.ErrorIs(t, err, cluster.ErrUnsupported, "only raftkv has that status")
+		assert.Positive(t, o.Totals()[results.CounterWireBytes])
 
 		require.NoError(t, c.Node(2).Kill())
 		require.NoError(t, c.Node(3).Kill())

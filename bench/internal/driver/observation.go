@@ -28,12 +28,11 @@ type Observation struct {
 	// Keys is the number of keys in the node's store, or 0 if that is unknown. raftbench divides the
 	// leader's by the time that a joining node takes to catch up.
 	Keys uint64
-	// AbandonedSnapshots counts the snapshot transfers that the node has given up, by the ID of their
-	// recipient. Only the samples of follower lag have it.
-	AbandonedSnapshots map[uint64]uint64
 
-	// Counters are monotonically increasing metrics, by name.
+	// Counters are the node's metrics, under the names that raftkv gives them. They may include gauges.
 	Counters map[string]uint64
+	// Links is like Counters for what the node has sent to each peer, by the ID of that peer.
+	Links map[uint64]map[string]uint64
 	// Histograms are latency distributions, including the stages of requests.
 	Histograms []*labv1.Histogram
 	// Usage is the node's CPU time and memory.
@@ -47,14 +46,19 @@ type Observation struct {
 	Full bool
 }
 
-// ObservationOf returns the role, the progress and the counters in a status, which may be nil.
+// ObservationOf returns the role, the progress and the counters in raftkv's status, which may be nil.
 func ObservationOf(st *clusterv1.StatusResponse) *Observation {
+	links := map[uint64]map[string]uint64{}
+	for _, peer := range st.GetTransport() {
+		links[peer.GetId()] = peer.GetCounters()
+	}
 	return &Observation{
 		IsLeader: st.GetRole() == clusterv1.Role_ROLE_LEADER,
 		Term:     st.GetTerm(),
 		Applied:  st.GetAppliedIndex(),
 		Keys:     st.GetKeys(),
-		Counters: nodeCounters(st),
+		Counters: st.GetCounters(),
+		Links:    links,
 	}
 }
 
@@ -78,19 +82,20 @@ var isEvidence = sync.OnceValue(func() map[string]bool {
 	return names
 })
 
-// nodeCounters returns a node's counters, plus the totals over all peers of the bytes and messages that
+// Totals returns the node's counters, plus the totals over all peers of the bytes and messages that
 // it has sent, and of the limits that they reached. It omits gauges, because the difference between two
 // samples of a gauge is meaningless, and busy times, which may run on while the node is suspended.
-func nodeCounters(st *clusterv1.StatusResponse) map[string]uint64 {
-	counters := maps.Clone(st.GetCounters())
+func (o *Observation) Totals() map[string]uint64 {
+	counters := map[string]uint64{}
+	maps.Copy(counters, o.Counters)
 	for name, isGauge := range node.MetricNames() {
 		if isGauge || strings.HasSuffix(name, metric.BusySuffix) {
 			delete(counters, name)
 		}
 	}
-	for _, peer := range st.GetTransport() {
-		counters[results.CounterWireBytes] += peer.GetCounters()["wire_sent_bytes"]
-		for name, n := range peer.GetCounters() {
+	for _, link := range o.Links {
+		counters[results.CounterWireBytes] += link["wire_sent_bytes"]
+		for name, n := range link {
 			if total, ok := chunkingTotals[name]; ok {
 				counters[total] += n
 			}

@@ -1,17 +1,18 @@
 package lab
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
 	"time"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment/arithmetic"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results/param"
 	"raftlab/internal/timer"
-	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 )
 
 const (
@@ -37,7 +38,7 @@ const (
 type setbackSource struct {
 	node *cluster.Node
 	// read returns the number of setbacks since the node started, and the time that has depended on them.
-	read func(*clusterv1.StatusResponse) (count uint64, affected time.Duration)
+	read func(*driver.Observation) (count uint64, affected time.Duration)
 	// alwaysMatters replaces that time by all of the load's.
 	alwaysMatters bool
 }
@@ -45,9 +46,9 @@ type setbackSource struct {
 // setbackMonitor follows the counters of a simulated cluster for [load.Counting]. It polls in the background,
 // because a busy node responds late.
 type setbackMonitor struct {
-	cluster *cluster.Cluster
+	observe driver.ObserveFunc
 	sources []setbackSource
-	before  map[*cluster.Node]*clusterv1.StatusResponse // without the load, but with its preload
+	before  map[*cluster.Node]*driver.Observation // without the load, but with its preload
 
 	mu       sync.Mutex
 	setbacks []load.Setback // of each source
@@ -65,9 +66,9 @@ func (t *trial) newSetbackMonitor(ctx context.Context) *setbackMonitor {
 		fsyncs = fsyncsForMean
 	}
 
-	m := &setbackMonitor{cluster: t.bed.Nodes}
-	for _, n := range m.cluster.Nodes() {
-		for _, peer := range m.cluster.Nodes() {
+	m := &setbackMonitor{observe: t.bed.ObserveProgress}
+	for _, n := range t.bed.Nodes.Nodes() {
+		for _, peer := range t.bed.Nodes.Nodes() {
 			carriesLog := n.ID == t.bed.FirstLeader && peer != n
 			if usesLinks && carriesLog && c.LinkConfig(n.ID, peer.ID).LinkLoss > 0 {
 				m.addLink(n, peer.ID)
@@ -90,13 +91,9 @@ func (t *trial) newSetbackMonitor(ctx context.Context) *setbackMonitor {
 }
 
 func (m *setbackMonitor) addLink(n *cluster.Node, peer uint64) {
-	read := func(status *clusterv1.StatusResponse) (uint64, time.Duration) {
-		for _, link := range status.GetTransport() {
-			if counters := link.GetCounters(); link.GetId() == peer {
-				return counters["tcp_retransmissions"], time.Duration(counters["tcp_loss_limited_nanos"])
-			}
-		}
-		return 0, 0
+	read := func(status *driver.Observation) (uint64, time.Duration) {
+		counters := status.Links[peer]
+		return counters["tcp_retransmissions"], time.Duration(counters["tcp_loss_limited_nanos"])
 	}
 	m.sources = append(m.sources, setbackSource{node: n, read: read})
 	m.setbacks = append(m.setbacks, load.Setback{Name: "packet losses", InWarmup: warmupLosses, InWindow: windowLosses})
@@ -105,8 +102,8 @@ func (m *setbackMonitor) addLink(n *cluster.Node, peer uint64) {
 // addDisk charges snapshots their share of the disk's busy time even before the first one, when a node is
 // faster than it will ever be again.
 func (m *setbackMonitor) addDisk(n *cluster.Node, share float64) {
-	read := func(status *clusterv1.StatusResponse) (uint64, time.Duration) {
-		counters := status.GetCounters()
+	read := func(status *driver.Observation) (uint64, time.Duration) {
+		counters := status.Counters
 		count := max(counters["snapshots_saved"], counters["snapshots_installed"])
 		return count, time.Duration(share * float64(counters["disk_bandwidth_busy_nanos"]))
 	}
@@ -116,19 +113,19 @@ func (m *setbackMonitor) addDisk(n *cluster.Node, share float64) {
 
 // addTail counts fsyncs however little of the time they take, because every write waits for one.
 func (m *setbackMonitor) addTail(n *cluster.Node, fsyncs uint64) {
-	read := func(status *clusterv1.StatusResponse) (uint64, time.Duration) {
-		return status.GetCounters()["wal_fsyncs"], 0
+	read := func(status *driver.Observation) (uint64, time.Duration) {
+		return status.Counters["wal_fsyncs"], 0
 	}
 	m.sources = append(m.sources, setbackSource{node: n, read: read, alwaysMatters: true})
 	m.setbacks = append(m.setbacks, load.Setback{Name: "fsyncs", InWarmup: 1, InWindow: fsyncs})
 }
 
 // statuses returns the status of each node that has a source, or nil for one that does not respond.
-func (m *setbackMonitor) statuses(ctx context.Context) map[*cluster.Node]*clusterv1.StatusResponse {
-	statuses := map[*cluster.Node]*clusterv1.StatusResponse{}
+func (m *setbackMonitor) statuses(ctx context.Context) map[*cluster.Node]*driver.Observation {
+	statuses := map[*cluster.Node]*driver.Observation{}
 	for _, source := range m.sources {
 		if _, isKnown := statuses[source.node]; !isKnown {
-			statuses[source.node], _ = m.cluster.Status(ctx, source.node)
+			statuses[source.node], _ = m.observe(ctx, source.node)
 		}
 	}
 	return statuses
@@ -144,7 +141,7 @@ func (m *setbackMonitor) run(ctx context.Context) {
 			if statuses[source.node] == nil {
 				continue
 			}
-			countBefore, affectedBefore := source.read(m.before[source.node])
+			countBefore, affectedBefore := source.read(cmp.Or(m.before[source.node], &driver.Observation{}))
 			count, affected := source.read(statuses[source.node])
 			m.setbacks[i].Count = count - countBefore
 			m.setbacks[i].Share = float64(affected-affectedBefore) / float64(time.Since(began))

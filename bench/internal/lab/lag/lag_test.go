@@ -210,7 +210,7 @@ func TestAbandonedSnapshotsCount(t *testing.T) {
 			}
 			o := asOf(clock())
 			o.IsLeader = true
-			o.AbandonedSnapshots = map[uint64]uint64{2: 10 + uint64(min(clock(), loadS)/3)}
+			o.Links = map[uint64]map[string]uint64{2: {"snapshots_abandoned": 10 + uint64(min(clock(), loadS)/3)}}
 			return o, nil
 		}
 		m := lag.New(lag.Config{Nodes: nodes, Observe: observe, Interval: 200 * time.Millisecond})

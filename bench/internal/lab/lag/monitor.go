@@ -293,8 +293,8 @@ func (m *Monitor) countAbandoned(before, after *driver.Observation) {
 		return
 	}
 	for _, t := range m.tracks {
-		count := after.AbandonedSnapshots[t.node.ID]
-		t.period.abandoned += count - min(count, before.AbandonedSnapshots[t.node.ID])
+		count := after.Links[t.node.ID]["snapshots_abandoned"]
+		t.period.abandoned += count - min(count, before.Links[t.node.ID]["snapshots_abandoned"])
 	}
 }
 

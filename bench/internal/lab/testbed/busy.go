@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/metric"
-	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 )
 
 // BusyTimes is a reading of the cumulative busy times of the nodes' links, disks and simulated CPUs. The
@@ -32,13 +32,13 @@ func (b *Testbed) BusyTimes(ctx context.Context) BusyTimes {
 	if !b.HasStatus {
 		return BusyTimes{}
 	}
-	status := func(n *cluster.Node) (*clusterv1.StatusResponse, error) { return b.Nodes.Status(ctx, n) }
+	status := func(n *cluster.Node) (*driver.Observation, error) { return b.ObserveProgress(ctx, n) }
 	return readBusyTimes(b.Nodes.Nodes(), status, (*cluster.Node).CPUUsage)
 }
 
 func readBusyTimes(
 	nodes []*cluster.Node,
-	status func(*cluster.Node) (*clusterv1.StatusResponse, error),
+	status func(*cluster.Node) (*driver.Observation, error),
 	cpuUsage func(*cluster.Node) (busy, cpuTime time.Duration),
 ) BusyTimes {
 	times := BusyTimes{requested: time.Now(), nodes: map[*cluster.Node]nodeBusyTimes{}}
@@ -48,11 +48,13 @@ func readBusyTimes(
 	for _, n := range nodes {
 		wg.Go(func() {
 			busy, _ := cpuUsage(n) // comes first, because an overloaded node responds late
-			st, err := status(n)
+			o, err := status(n)
 			mu.Lock()
 			defer mu.Unlock()
-			errs = errors.Join(errs, err)
-			times.nodes[n] = nodeBusyTimes{received: time.Now(), nanos: busyNanos(n.ID, st)}
+			if errs = errors.Join(errs, err); err != nil {
+				return
+			}
+			times.nodes[n] = nodeBusyTimes{received: time.Now(), nanos: busyNanos(n.ID, o)}
 			if busy > 0 {
 				times.nodes[n].nanos[results.Resource{Kind: results.ResourceNodeCPU, Node: n.ID}] = uint64(busy)
 			}
@@ -65,9 +67,9 @@ func readBusyTimes(
 	return times
 }
 
-// busyNanos returns the busy times in a node's status. It omits the resources that have never been
+// busyNanos returns the busy times of a node. It omits the resources that have never been
 // busy, such as a link of unlimited bandwidth.
-func busyNanos(id uint64, st *clusterv1.StatusResponse) map[results.Resource]uint64 {
+func busyNanos(id uint64, o *driver.Observation) map[results.Resource]uint64 {
 	nanos := map[results.Resource]uint64{}
 	add := func(peer uint64, counters map[string]uint64) {
 		for name, value := range counters {
@@ -76,9 +78,9 @@ func busyNanos(id uint64, st *clusterv1.StatusResponse) map[results.Resource]uin
 			}
 		}
 	}
-	add(0, st.GetCounters())
-	for _, peer := range st.GetTransport() {
-		add(peer.GetId(), peer.GetCounters())
+	add(0, o.Counters)
+	for peer, counters := range o.Links {
+		add(peer, counters)
 	}
 	return nanos
 }

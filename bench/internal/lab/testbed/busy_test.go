@@ -11,26 +11,28 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/results"
-	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 )
 
 // busyStatus returns the status of a node whose disk, and whose links to nodes 2, 3 and so on, have
 // been busy for the given numbers of seconds.
-func busyStatus(disk uint64, links ...uint64) *clusterv1.StatusResponse {
-	st := &clusterv1.StatusResponse{Counters: map[string]uint64{"disk_bandwidth_busy_nanos": disk * 1e9}}
-	for i, link := range links {
-		counters := map[string]uint64{"link_busy_nanos": link * 1e9}
-		st.Transport = append(st.Transport, &clusterv1.PeerTransport{Id: uint64(i) + 2, Counters: counters})
+func busyStatus(disk uint64, links ...uint64) *driver.Observation {
+	o := &driver.Observation{
+		Counters: map[string]uint64{"disk_bandwidth_busy_nanos": disk * 1e9},
+		Links:    map[uint64]map[string]uint64{},
 	}
-	return st
+	for i, link := range links {
+		o.Links[uint64(i)+2] = map[string]uint64{"link_busy_nanos": link * 1e9}
+	}
+	return o
 }
 
 // statuses holds the response of each node, or nil for an error.
-type statuses map[*cluster.Node]*clusterv1.StatusResponse
+type statuses map[*cluster.Node]*driver.Observation
 
 func (s statuses) read(latency time.Duration) BusyTimes {
-	return readBusyTimes(slices.Collect(maps.Keys(s)), func(n *cluster.Node) (*clusterv1.StatusResponse, error) {
+	return readBusyTimes(slices.Collect(maps.Keys(s)), func(n *cluster.Node) (*driver.Observation, error) {
 		time.Sleep(latency)
 		if s[n] == nil {
 			return nil, errors.New("unavailable")
@@ -43,9 +45,9 @@ func TestSaturatedCPUIsFullyUtilizedHoweverLateItResponds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()
 		nodes := []*cluster.Node{{ID: 1}}
-		status := func(*cluster.Node) (*clusterv1.StatusResponse, error) {
+		status := func(*cluster.Node) (*driver.Observation, error) {
 			time.Sleep(time.Second)
-			return &clusterv1.StatusResponse{}, nil
+			return &driver.Observation{}, nil
 		}
 		usage := func(*cluster.Node) (busy, cpuTime time.Duration) { return time.Since(start), 0 }
 

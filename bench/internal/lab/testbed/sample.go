@@ -64,7 +64,7 @@ func (b *Testbed) Sample(ctx context.Context) Sample {
 				}
 				if err == nil {
 					s.Applied = max(s.Applied, status.Applied)
-					s.counters[n] = status.Counters
+					s.counters[n] = status.Totals()
 					s.stages[n.ID] = newNodeStages(status)
 				}
 			})

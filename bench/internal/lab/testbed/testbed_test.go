@@ -24,7 +24,7 @@ func TestCountersExcludeGauges(t *testing.T) {
 	c := clustertest.Start(t, cluster.Config{})
 	seen, err := builtin.Monitor(c).Observe(t.Context(), c.Node(1))
 	require.NoError(t, err)
-	counters := seen.Counters
+	counters := seen.Totals()
 	for name, isCounter := range map[string]bool{
 		"proposals":              true,
 		results.CounterWireBytes: true,
