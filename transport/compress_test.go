@@ -20,6 +20,7 @@ import (
 	"pgregory.net/rapid"
 
 	"raftlab/internal/dial"
+	"raftlab/internal/instrument"
 	"raftlab/internal/testutil"
 	transportv1 "raftlab/proto/raftlab/transport/v1"
 )
@@ -104,7 +105,7 @@ func TestCompressionAgainstGRPCLimit(t *testing.T) {
 					send(false, 2000, 2000, 2000, 2000) // above the limit only before compression
 					b.waitForEntries(t, sent...)
 					wire := a.peerStats().WireBytesSent.Load()
-					encoded := a.peerStats().FrameBytes.Snapshot().Sum
+					encoded := instrument.Of(a.transport).Peer(2).FrameBytes.Snapshot().Sum
 					send(true, fits-20)
 					send(true, 1000, 1000, 1000, 1000, 1000)
 					exact := appendMessage(25)
@@ -118,7 +119,7 @@ func TestCompressionAgainstGRPCLimit(t *testing.T) {
 					}
 					assert.Equal(t, traffic{messages: s.MessagesSent.Load(), rejected: rejected}, a.drainedTraffic(t, 2))
 					if name == CompressionNone {
-						frames := s.FrameBytes.Snapshot()
+						frames := instrument.Of(a.transport).Peer(2).FrameBytes.Snapshot()
 						assert.Equal(t, frames.Sum+grpcHeaderSize*frames.Count(), s.WireBytesSent.Load())
 					} else if wire == 0 || wire*4 > encoded {
 						t.Errorf("%d compressible bytes took %d bytes on the wire, want at most a quarter", encoded, wire)

@@ -1,34 +1,42 @@
 package transport
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"log/slog"
+	"maps"
+	"math"
 	"net"
+	"slices"
+	"strings"
 	"time"
 
-	"raftlab/internal/recorder"
+	"google.golang.org/grpc"
+
 	"raftlab/transport/auth"
 )
 
-// Config configures a [Transport]. [New] neither validates it nor applies defaults, so every field
-// is required unless its comment gives the zero value a meaning. Package kv/node has the defaults.
+// Config configures a [Transport]. Every field is optional, and the zero value suits a service.
 type Config struct {
-	// PeerTransport is [PeerTransportStream] or [PeerTransportUnary].
+	// PeerTransport is [PeerTransportStream], the default, or [PeerTransportUnary].
 	PeerTransport string
-	// Lanes is [LanesSplit] or [LanesShared].
+	// Lanes is [LanesSplit], the default, or [LanesShared].
 	Lanes string
-	// Chunking is the name of one of [ChunkingStrategies], such as [ChunkingFragment].
+	// Chunking is the name of one of [ChunkingStrategies]. The default is [ChunkingFragment].
 	Chunking string
-	// Codec is [CodecZeroCopy] or [CodecProto].
+	// Codec is [CodecZeroCopy], the default, or [CodecProto].
 	Codec string
-	// Compression is [CompressionNone], [CompressionGzip] or [CompressionZstd].
+	// Compression is [CompressionNone], the default, [CompressionGzip] or [CompressionZstd].
 	Compression string
 
-	// MaxMessageSize is the gRPC receive limit of this node's peer port, in bytes. It must be at
-	// least [MinReceiveLimit]. The handshake announces it to peers.
+	// MaxMessageSize is the gRPC receive limit of this node's peer port, in bytes, from
+	// [MinReceiveLimit] to math.MaxInt32. The default is 4 MiB, as in grpc-go. The handshake announces
+	// it to peers.
 	MaxMessageSize int
 	// ChunkSize is the maximum encoded size, in bytes, of a snapshot frame and, if the strategy
-	// declares so, of every frame. A peer's receive limit takes precedence if it is lower.
+	// declares so, of every frame. A peer's receive limit takes precedence if it is lower. It is at
+	// least [MinReceiveLimit]. The default is 1 MiB, or MaxMessageSize if that is smaller.
 	ChunkSize int
 	// MaxAppendSize is Raft's MaxSizePerMsg, in bytes. [PeerTransportUnary] does not merge appends
 	// beyond it. Zero means unlimited.
@@ -36,7 +44,7 @@ type Config struct {
 	// MaxAppendCount limits the number of entries in a merged append in the same way.
 	MaxAppendCount int
 	// MaxQueueBytes bounds the total size of the messages queued in one lane. An empty queue
-	// accepts a message of any size.
+	// accepts a message of any size. The default is 128 MiB. Keep it above Raft's MaxInflightBytes.
 	MaxQueueBytes int64
 	// MaxQueueLength bounds their number, however small they are. A value below 65,536 selects that bound.
 	MaxQueueLength int
@@ -51,12 +59,16 @@ type Config struct {
 	// means unlimited.
 	SnapshotRate int64
 	// SnapshotTimeout is how long a snapshot transfer may go without progress. The total duration
-	// of a transfer is not limited.
+	// of a transfer is not limited. The default is 10 s.
 	SnapshotTimeout time.Duration
 	// SnapshotResumeWindow is how long the receiver keeps a partial snapshot after its last
-	// progress, so that an interrupted transfer can resume. Zero disables resumption.
+	// progress, so that an interrupted transfer can resume. Zero disables resumption. Set it only if
+	// all nodes produce the same bytes for the snapshot of a given index.
 	SnapshotResumeWindow time.Duration
 
+	// ConnectParams slows down the attempts to reach a peer that is down, as grpc.WithConnectParams
+	// does. With the zero value, they are at most one second apart, and each may take three seconds.
+	ConnectParams grpc.ConnectParams
 	// DeadConnTimeout is how long a peer's kernel may fail to acknowledge packets before the TCP
 	// connection is replaced. The timeout grows on links with a long round-trip time, and takes
 	// effect on Linux only. Zero leaves the detection of dead connections to HTTP/2 pings.
@@ -77,10 +89,64 @@ type Config struct {
 	// Certificate enables mutual TLS: each peer must present a certificate for the node ID that it
 	// claims. If it is nil, connections are plaintext.
 	Certificate *auth.Certificate
-	// Recorder, if not nil, is told of the messages to and from peers.
-	Recorder *recorder.Recorder
-	// Logger receives connection failures, rejections and snapshot transfers.
+	// Logger receives connection failures, rejections and snapshot transfers. The default is
+	// slog.Default().
 	Logger *slog.Logger
+}
+
+// WithDefaults returns c with the defaults in place of its zero fields, as [New] uses it.
+func (c Config) WithDefaults() Config {
+	c.PeerTransport = cmp.Or(c.PeerTransport, PeerTransportStream)
+	c.Lanes = cmp.Or(c.Lanes, LanesSplit)
+	c.Chunking = cmp.Or(c.Chunking, ChunkingFragment)
+	c.Codec = cmp.Or(c.Codec, CodecZeroCopy)
+	c.Compression = cmp.Or(c.Compression, CompressionNone)
+	c.MaxMessageSize = cmp.Or(c.MaxMessageSize, 4<<20)
+	c.ChunkSize = cmp.Or(c.ChunkSize, min(1<<20, c.MaxMessageSize))
+	c.MaxQueueBytes = cmp.Or(c.MaxQueueBytes, 128<<20)
+	c.SnapshotTimeout = cmp.Or(c.SnapshotTimeout, 10*time.Second)
+	c.Logger = cmp.Or(c.Logger, slog.Default())
+	return c
+}
+
+// Validate returns an error for the first field that has an unknown or impossible value, or nil.
+// [New] panics with that error, so call Validate first if the values come from users.
+func (c Config) Validate() error {
+	c = c.WithDefaults()
+	var strategies []string
+	for _, s := range chunkingStrategies {
+		strategies = append(strategies, s.Name)
+	}
+	return cmp.Or(
+		checkOneOf("PeerTransport", c.PeerTransport, PeerTransportStream, PeerTransportUnary),
+		checkOneOf("Lanes", c.Lanes, LanesSplit, LanesShared),
+		checkOneOf("Chunking", c.Chunking, strategies...),
+		checkOneOf("Codec", c.Codec, slices.Sorted(maps.Keys(codecs))...),
+		checkOneOf("Compression", c.Compression, CompressionNone, CompressionGzip, CompressionZstd),
+		checkRange("MaxMessageSize", c.MaxMessageSize, MinReceiveLimit, math.MaxInt32),
+		checkRange("ChunkSize", c.ChunkSize, MinReceiveLimit, math.MaxInt),
+		checkRange("MaxQueueBytes", c.MaxQueueBytes, 0, math.MaxInt64),
+		checkRange("GRPCWindow", c.GRPCWindow, 0, math.MaxInt32),
+		checkRange("SnapshotTimeout", c.SnapshotTimeout, 0, math.MaxInt64),
+		c.Faults.Validate(),
+	)
+}
+
+func checkOneOf(field, value string, valid ...string) error {
+	if slices.Contains(valid, value) {
+		return nil
+	}
+	return fmt.Errorf("transport: Config.%s is %q, but must be one of %s", field, value, strings.Join(valid, ", "))
+}
+
+func checkRange[T ~int | ~int64](field string, value, low, high T) error {
+	switch {
+	case value < low:
+		return fmt.Errorf("transport: Config.%s is %v, but must be at least %v", field, value, low)
+	case value > high:
+		return fmt.Errorf("transport: Config.%s is %v, but must be at most %v", field, value, high)
+	}
+	return nil
 }
 
 // Values of [Config.PeerTransport].

@@ -92,11 +92,9 @@ const (
 	appendOverhead = envelopeSize + 1 + 1 + 2 + 6*maxVarintFieldSize
 )
 
-// encodeHeader encodes m without its entries, as if it started at m.Entries[first]. The result is a
-// valid MsgApp that follows the preceding entry. Its commit index may lie beyond its last entry, in
-// which case Raft uses the lower of the two.
-func encodeHeader(m *pb.Message, first int) []byte {
-	header := &pb.Message{
+// headerOf returns a shallow copy of m without its entries and its snapshot.
+func headerOf(m *pb.Message) *pb.Message {
+	return &pb.Message{
 		Type:       m.Type,
 		To:         m.To,
 		From:       m.From,
@@ -109,6 +107,13 @@ func encodeHeader(m *pb.Message, first int) []byte {
 		RejectHint: m.RejectHint,
 		Context:    m.Context,
 	}
+}
+
+// encodeHeader encodes m without its entries, as if it started at m.Entries[first]. For an append,
+// the result is a valid MsgApp that follows the preceding entry. Its commit index may lie beyond its
+// last entry, in which case Raft uses the lower of the two.
+func encodeHeader(m *pb.Message, first int) []byte {
+	header := headerOf(m)
 	if first > 0 {
 		previous := m.Entries[first-1]
 		header.LogTerm = previous.Term

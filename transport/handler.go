@@ -6,8 +6,11 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// Handler is the node on whose behalf a [Transport] sends and receives. Its methods are called
-// concurrently. Only OpenSnapshot and AcceptSnapshot may block.
+// Handler is the node on whose behalf a [Transport] sends and receives. Most services need not
+// implement it, but use a [NodeHandler].
+//
+// Its methods are called concurrently. Only OpenSnapshot and AcceptSnapshot may block for long. While
+// Step waits, so do the later messages of its lane.
 type Handler interface {
 	// Identity describes the node. It is called for every handshake, because a node learns its
 	// cluster ID only when it joins.
@@ -44,8 +47,9 @@ type Handler interface {
 	// To send a newer snapshot instead, return [ErrSnapshotReleased].
 	OpenSnapshot(m *raftpb.Message, resumes bool) (io.WriterTo, error)
 
-	// AcceptSnapshot returns a writer for the snapshot that an incoming MsgSnap describes. Like
-	// Step, it must return an error if the node belongs to a different cluster.
+	// AcceptSnapshot returns a writer for the snapshot that an incoming MsgSnap describes, which
+	// arrives without its Data. Like Step, it must return an error if the node belongs to a different
+	// cluster.
 	AcceptSnapshot(clusterID uint64, m *raftpb.Message) (SnapshotWriter, error)
 
 	// SetMaxEntrySize receives the size, in bytes, of the largest encoded Raft entry that this node
@@ -81,7 +85,7 @@ type Identity struct {
 	ClusterID uint64
 	// NodeID is the node's Raft ID. It must never change.
 	NodeID uint64
-	// Incarnation is a random number that lasts as long as the node's data.
+	// Incarnation is a random number that lasts as long as the node's data, or zero.
 	Incarnation uint64
 	// PeerAddress is the advertised address of the node's peer port.
 	PeerAddress string
@@ -89,9 +93,10 @@ type Identity struct {
 	SoleMember bool
 }
 
-// Peer describes another node.
+// Peer describes another node. Only ID and Address are required.
 type Peer struct {
-	// ClusterID identifies the only cluster whose messages the connections to the peer carry.
+	// ClusterID identifies the only cluster whose messages the connections to the peer carry. Zero
+	// stands for this node's own.
 	ClusterID uint64
 	// ID is the peer's Raft ID.
 	ID uint64

@@ -253,7 +253,7 @@ func TestNodeThatLostItsDataIsRejected(t *testing.T) {
 		assert.Equal(t, 0, fresh.steps)
 		fresh.identity.ClusterID = 77
 	})
-	restarted := New(Config{}.withDefaults(), fresh)
+	restarted := New(Config{}.WithDefaults(), fresh)
 	restarted.SetPeers([]Peer{a.peer()})
 	fresh.waitFor(t, "the rejection", func() bool { return strings.Contains(restarted.PeerStats()[0].Problem, want) })
 	restarted.Close()

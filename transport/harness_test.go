@@ -2,7 +2,6 @@ package transport
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,7 +17,6 @@ import (
 	"github.com/stretchr/testify/require"
 	pb "go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/stats"
 	"google.golang.org/protobuf/proto"
 
@@ -226,21 +224,6 @@ func (w *wireStats) get() (frames, largest int) {
 	return w.frames, w.largest
 }
 
-// withDefaults fills in the fields that a test has left zero.
-func (c Config) withDefaults() Config {
-	c.PeerTransport = cmp.Or(c.PeerTransport, PeerTransportStream)
-	c.Lanes = cmp.Or(c.Lanes, LanesSplit)
-	c.Chunking = cmp.Or(c.Chunking, ChunkingFragment)
-	c.Codec = cmp.Or(c.Codec, CodecZeroCopy)
-	c.Compression = cmp.Or(c.Compression, CompressionNone)
-	c.MaxMessageSize = cmp.Or(c.MaxMessageSize, 4<<20)
-	c.ChunkSize = cmp.Or(c.ChunkSize, min(1<<20, c.MaxMessageSize))
-	c.MaxQueueBytes = cmp.Or(c.MaxQueueBytes, 128<<20)
-	c.SnapshotTimeout = cmp.Or(c.SnapshotTimeout, 10*time.Second)
-	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
-	return c
-}
-
 // testServer is a transport with its own gRPC server.
 type testServer struct {
 	*fakeNode
@@ -268,17 +251,13 @@ func startServerAt(t testing.TB, node *fakeNode, cfg Config, address string) *te
 func startServerOn(t testing.TB, node *fakeNode, cfg Config, l net.Listener) *testServer {
 	t.Helper()
 	s := &testServer{fakeNode: node, address: l.Addr().String(), wire: new(wireStats), logs: new(testutil.LogBuffer)}
-	cfg = cfg.withDefaults()
 	cfg.Logger = slog.New(slog.NewTextHandler(s.logs, &slog.HandlerOptions{Level: slog.LevelDebug}))
-	window := int32(cmp.Or(cfg.GRPCWindow, 1<<20))
 	s.transport = New(cfg, node)
-	s.grpc = grpc.NewServer(append(s.transport.ServerOptions(),
-		grpc.MaxRecvMsgSize(cfg.MaxMessageSize),
-		grpc.StatsHandler(s.wire),
-		grpc.StaticStreamWindowSize(window),
-		grpc.StaticConnWindowSize(window),
-		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 5 * time.Second, PermitWithoutStream: true}),
-	)...)
+	options := append(s.transport.ServerOptions(), grpc.StatsHandler(s.wire))
+	if cfg.GRPCWindow == 0 { // the size of a dynamic window depends on timing
+		options = append(options, grpc.StaticStreamWindowSize(1<<20), grpc.StaticConnWindowSize(1<<20))
+	}
+	s.grpc = grpc.NewServer(options...)
 	s.transport.Register(s.grpc)
 	serving := make(chan struct{})
 	go func() {

@@ -8,12 +8,19 @@ import (
 	"time"
 
 	"raftlab/internal/dial"
+	"raftlab/internal/instrument"
 	"raftlab/internal/metric"
+	"raftlab/internal/recorder"
 	"raftlab/internal/shaper"
 )
 
+// instrumentHolder keeps the name of the embedded field out of the API of Transport.
+type instrumentHolder = instrument.Holder
+
 // localNode is the state of this node that all parts of the transport share.
 type localNode struct {
+	instrumentHolder
+
 	selfID   uint64
 	cfg      Config
 	chunking ChunkingStrategy
@@ -30,9 +37,6 @@ type localNode struct {
 
 	nic     *shaper.Shaper // the emulated network interface
 	nicBusy metric.BusyTime
-
-	snapshotTransfers SpanLog     // to all peers
-	unaryRPCs         LongestSpan // to all peers
 
 	ctx    context.Context // canceled by Close
 	cancel context.CancelFunc
@@ -59,6 +63,9 @@ func newLocalNode(cfg Config, h Handler) *localNode {
 	n.lastEpoch.Store(uint64(time.Now().UnixNano()))
 	return n
 }
+
+// recorder returns the node's recorder, or nil, which is always off.
+func (n *localNode) recorder() *recorder.Recorder { return instrument.Of(n).Recorder.Load() }
 
 // tryAddGoroutine adds one to wg and returns true, unless the transport is closed.
 func (n *localNode) tryAddGoroutine() bool {

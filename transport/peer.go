@@ -77,6 +77,8 @@ func (p *peer) send(m *pb.Message) {
 			p.counters.snapshotProblem.Store(nil)
 		}
 		p.lanes[len(p.lanes)-1].enqueue(m)
+	case m.GetType() == pb.MsgProp: // it is as large as an append, and may wait for an election at the peer
+		p.lanes[len(p.lanes)-1].enqueue(m)
 	default:
 		p.lanes[0].enqueue(m)
 	}

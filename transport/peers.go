@@ -9,18 +9,22 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 )
 
-// Send sends each message to the peer in its To field. It never blocks. If the peer is unknown or
-// disconnected, or if its queue is full, Send drops the message, counts it, and reports the peer to
-// [Handler.ReportUnreachable]. A MsgSnap starts a transfer of the data from [Handler.OpenSnapshot].
+// Send sends each message to the peer in its To field, and never waits for the network. If the peer
+// is unknown or disconnected, or if its queue is full, Send drops the message, counts it, and reports
+// the peer to [Handler.ReportUnreachable]. A MsgSnap starts a transfer in the background, whose
+// outcome goes to [Handler.ReportSnapshot]. With Raft's AsyncStorageWrites, pass only the messages
+// for other nodes.
 //
-// The transport keeps references to the messages and their entries, so the caller must not modify
-// them afterward. The slice itself may be reused.
+// The transport reads the messages after Send has returned, and never modifies them. Raft does not
+// either, so the messages of a Ready need no copy, and Advance may follow at once. Your own code must
+// not modify or reuse an entry, its data, or the data of a snapshot or a proposal, once Raft has it.
+// The slice itself may be reused.
 func (t *Transport) Send(messages []*pb.Message) {
 	peers := *t.peers.Load()
 	for _, m := range messages {
-		// Raft forwards some requests with the original sender in From. The receiver would reject
-		// them as forged, so they are dropped here and the original sender retries.
-		if p := peers[m.GetTo()]; p != nil && m.GetFrom() == t.selfID {
+		// A former leader forwards a follower's MsgReadIndex with that follower in From. The receiver
+		// would reject it as forged, so it is dropped here, and the follower retries.
+		if p := peers[m.GetTo()]; p != nil && (m.GetFrom() == t.selfID || isRelayed(m)) {
 			p.send(m)
 		} else {
 			t.dropUnroutable(m)
@@ -81,6 +85,7 @@ func (t *Transport) restartPeer(id uint64) *peer {
 
 // SetPeers replaces the set of peers. It keeps the connections to unchanged peers, closes all other
 // connections, and connects to new peers in the background. An entry for this node is ignored.
+// Call it whenever a configuration change or a snapshot has changed the members, learners included.
 // SetPeers copies the slice.
 func (t *Transport) SetPeers(peers []Peer) {
 	clusterID := t.handler.Identity().ClusterID
@@ -88,6 +93,9 @@ func (t *Transport) SetPeers(peers []Peer) {
 	t.peersMu.Lock()
 	defer t.peersMu.Unlock()
 	t.members = slices.Clone(peers)
+	for i := range t.members {
+		t.members[i].ClusterID = cmp.Or(t.members[i].ClusterID, clusterID)
+	}
 	t.discovered = slices.DeleteFunc(t.discovered, func(d Peer) bool {
 		supersedes := func(p Peer) bool { return p.ID == d.ID || p.Address == d.Address }
 		return slices.ContainsFunc(peers, supersedes) || d.ClusterID != clusterID

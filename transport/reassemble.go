@@ -113,8 +113,8 @@ func (r *reassembler) forget(from uint64) {
 func (p *partialEntry) begin(header *pb.Message, total uint64, now time.Time) error {
 	p.discard()
 	switch {
-	case header == nil || header.GetType() != pb.MsgApp:
-		return invalidf("first fragment has no MsgApp header")
+	case header == nil || !isSplittable(header):
+		return invalidf("first fragment has no MsgApp or MsgProp header")
 	case total > maxReassembledSize:
 		return status.Errorf(codes.ResourceExhausted,
 			"fragmented entry of %d bytes exceeds the limit of %d", total, maxReassembledSize)

@@ -53,7 +53,7 @@ func (t *Transport) receiveUnary(ctx context.Context, f *frame) (*transportv1.Fr
 	if err := t.deliver(clusterID, f, time.Now()); err != nil {
 		return nil, t.reject(f.From, err)
 	}
-	if r := t.cfg.Recorder; r.IsOn() {
+	if r := t.recorder(); r.IsOn() {
 		r.Sent(recorder.Message{ID: f.id().ResponseID(), Type: typeFrameAck})
 	}
 	return new(transportv1.FrameAck), nil
@@ -197,7 +197,7 @@ func (t *Transport) checkEnvelope(ctx context.Context, f *frame) (clusterID uint
 // validated. The caller must have checked the envelope. The message does not refer to pooled
 // memory.
 func (t *Transport) deliver(clusterID uint64, f *frame, now time.Time) error {
-	if r := t.cfg.Recorder; r.IsOn() && !f.isFiller() {
+	if r := t.recorder(); r.IsOn() && !f.isFiller() {
 		r.Received(f.id())
 	}
 	m, err := decodeHeader(f)

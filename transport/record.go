@@ -8,7 +8,7 @@ import (
 	transportv1 "raftlab/proto/raftlab/transport/v1"
 )
 
-// This file describes messages to Config.Recorder. Only the sender describes a message, and the receiver
+// This file describes messages to the node's recorder. Only the sender describes a message, and the receiver
 // records just its ID. That ID needs no field of its own on the wire: a frame has its envelope, and the
 // messages of a snapshot transfer arrive in order, so both nodes can count them.
 
@@ -41,7 +41,7 @@ func describeHeader(m *pb.Message, id recorder.MessageID, bytes int) recorder.Me
 
 // recordFrame records that frames[i] is about to be sent. The frames together carry m.
 func (n *localNode) recordFrame(m *pb.Message, frames []frame, i int) {
-	r := n.cfg.Recorder
+	r := n.recorder()
 	if !r.IsOn() {
 		return
 	}
@@ -65,7 +65,7 @@ func (n *localNode) recordFrame(m *pb.Message, frames []frame, i int) {
 // recordDropped records a message that is not passed to gRPC. exceededLimit is the size in bytes that it cannot be
 // made to fit, or 0 if an injected fault has dropped it.
 func (n *localNode) recordDropped(m *pb.Message, exceededLimit int) {
-	r := n.cfg.Recorder
+	r := n.recorder()
 	if !r.IsOn() {
 		return
 	}
@@ -89,9 +89,9 @@ func (n *localNode) newSnapshotRecorder(offer *transportv1.SnapshotOffer) snapsh
 	frames := recorder.MessageID{From: offer.GetFrom(), To: offer.GetTo(), Epoch: offer.GetEpoch()}
 	acks := frames.ResponseID()
 	if offer.GetFrom() == n.selfID {
-		return snapshotRecorder{recorder: n.cfg.Recorder, lastSent: frames, lastReceived: acks}
+		return snapshotRecorder{recorder: n.recorder(), lastSent: frames, lastReceived: acks}
 	}
-	return snapshotRecorder{recorder: n.cfg.Recorder, lastSent: acks, lastReceived: frames}
+	return snapshotRecorder{recorder: n.recorder(), lastSent: acks, lastReceived: frames}
 }
 
 func (s *snapshotRecorder) sentOffer(offer *transportv1.SnapshotFrame, m *pb.Message) {

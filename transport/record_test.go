@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 	pb "go.etcd.io/raft/v3/raftpb"
 
+	"raftlab/internal/instrument"
 	"raftlab/internal/recorder"
 )
 
@@ -17,7 +18,8 @@ func TestRecordingDoesNotAllocate(t *testing.T) {
 		DescribeEntry: func([]byte) recorder.Entries { return recorder.Entries{} },
 	})
 	require.NoError(t, r.Start(time.Time{}, 2000))
-	n := &localNode{cfg: Config{Recorder: r}}
+	n := new(localNode)
+	instrument.Of(n).Recorder.Store(r)
 	m := &pb.Message{Type: pb.MsgApp.Enum(), Entries: []*pb.Entry{{}, {Data: make([]byte, MinReceiveLimit)}}}
 	frames, err := split(ChunkingFragment, nil, m, MinReceiveLimit)
 	require.NoError(t, err)

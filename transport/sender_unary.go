@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"raftlab/internal/instrument"
 	transportv1 "raftlab/proto/raftlab/transport/v1"
 )
 
@@ -85,10 +86,10 @@ func (u *unarySender) startCall(call func() error) error {
 // call sends f and waits for the response.
 func (u *unarySender) call(conn *grpc.ClientConn, f *frame) error {
 	req := u.conn.codec.frameMessage(f)
-	start := u.conn.unaryRPCs.Begin()
+	start := instrument.Of(u.conn).UnaryRPCs.Begin()
 	err := u.invoke(conn, transportv1.RaftTransport_Send_FullMethodName, req, new(transportv1.FrameAck))
-	u.conn.unaryRPCs.End(start, err)
-	if r := u.conn.cfg.Recorder; r.IsOn() && err == nil {
+	instrument.Of(u.conn).UnaryRPCs.End(start, err)
+	if r := u.conn.recorder(); r.IsOn() && err == nil {
 		r.Received(f.id().ResponseID())
 	}
 	return err

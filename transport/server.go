@@ -2,29 +2,61 @@ package transport
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/encoding"
 	"google.golang.org/grpc/experimental"
+	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/status"
 
 	transportv1 "raftlab/proto/raftlab/transport/v1"
+	"raftlab/transport/auth"
 )
 
-// ServerOptions returns the options that the peer port's server requires: its codec, its buffer pool
-// and its decompressor. The caller must also set the server's receive limit to [Config.MaxMessageSize].
+const (
+	// minPingInterval is the server's keepalive policy. With gRPC's default of five minutes, it would answer
+	// the pings of a peer with too_many_pings.
+	minPingInterval = keepaliveTime / 2
+	// serverKeepaliveTime is how long a connection may be silent before the server pings it.
+	serverKeepaliveTime = 2 * keepaliveTime
+)
+
+// ServerOptions returns all options that the server of the peer port needs: its receive limit,
+// keepalive policy, flow-control windows, buffers, codec, decompressor and, with
+// [Config.Certificate], credentials that admit only nodes. The caller owns the slice.
+//
+// The server may have other services with protobuf messages, to which these options then apply too.
+// Don't add a lower receive limit or a stricter keepalive policy.
 func (t *Transport) ServerOptions() []grpc.ServerOption {
-	options := []grpc.ServerOption{
+	options := append(t.cfg.Certificate.ServerOptions(false, requireNode),
+		grpc.MaxRecvMsgSize(t.cfg.MaxMessageSize),
+		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: minPingInterval, PermitWithoutStream: true}),
+		grpc.KeepaliveParams(keepalive.ServerParameters{Time: serverKeepaliveTime}),
 		grpc.ForceServerCodecV2(t.codec), // whichever codec the peer names
 		experimental.BufferPool(t.codec.pool()),
+	)
+	if window := int32(t.cfg.GRPCWindow); window > 0 {
+		options = append(options, grpc.StaticStreamWindowSize(window), grpc.StaticConnWindowSize(window))
+	}
+	if t.cfg.GRPCWriteBuffer > 0 {
+		options = append(options, grpc.WriteBufferSize(t.cfg.GRPCWriteBuffer))
 	}
 	if c := compressors[t.cfg.Compression]; c != nil && encoding.GetCompressor(c.name) == nil {
 		decompressor := legacyDecompressor{compressor: c, limit: int64(t.cfg.MaxMessageSize)}
 		options = append(options, grpc.RPCDecompressor(decompressor)) //nolint:staticcheck // see compressionOption
 	}
 	return options
+}
+
+// requireNode restricts the peer port to callers with a node certificate.
+func requireNode(caller auth.Identity) error {
+	if caller.NodeID == 0 {
+		return fmt.Errorf("%s is not a node: only nodes may connect to the peer port", caller)
+	}
+	return nil
 }
 
 // Register adds the RaftTransport service to the peer port's server, which must have been created

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"raftlab/internal/dial"
+	"raftlab/internal/instrument"
 	"raftlab/internal/timer"
 	transportv1 "raftlab/proto/raftlab/transport/v1"
 )
@@ -102,9 +103,9 @@ func (s *snapshotSender) start(m *pb.Message, lost bool) {
 
 	go func() {
 		defer s.wg.Done()
-		start := s.snapshotTransfers.Begin()
+		start := instrument.Of(s).SnapshotTransfers.Begin()
 		bytes, err := s.send(ctx, m)
-		took := s.snapshotTransfers.End(start)
+		took := instrument.Of(s).SnapshotTransfers.End(start)
 		switch {
 		case ctx.Err() != nil, errors.Is(err, ErrSnapshotReleased):
 			// The transfer was canceled because it is obsolete, which is not a problem.
@@ -195,7 +196,9 @@ func (s *snapshotSender) backOff(ctx context.Context, err error) {
 
 // send performs one transfer and returns the number of snapshot bytes that it sent.
 func (s *snapshotSender) send(ctx context.Context, m *pb.Message) (int64, error) {
-	encoded, err := proto.Marshal(m)
+	description := headerOf(m)
+	description.Snapshot = &pb.Snapshot{Metadata: m.GetSnapshot().GetMetadata()} // the data follows in chunks
+	encoded, err := proto.Marshal(description)
 	if err != nil {
 		return 0, fmt.Errorf("encode MsgSnap: %w", err)
 	}
@@ -393,7 +396,7 @@ func (t *snapshotTransfer) sendChunk(isLast bool) error {
 	t.onProgress()
 
 	if t.awaitsAcks {
-		t.chunkStart = t.unaryRPCs.Begin()
+		t.chunkStart = instrument.Of(t).UnaryRPCs.Begin()
 	}
 	t.record.sentChunk(chunk)
 	if err := t.codec.sendChunk(t.send, chunk); err != nil {
@@ -424,7 +427,7 @@ func (t *snapshotTransfer) awaitChunkAck() error {
 // the transfer.
 func (t *snapshotTransfer) endChunkRPC(err error) {
 	if !t.chunkStart.IsZero() {
-		t.unaryRPCs.End(t.chunkStart, err)
+		instrument.Of(t).UnaryRPCs.End(t.chunkStart, err)
 		t.chunkStart = time.Time{}
 	}
 }

@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"raftlab/internal/instrument"
 	"raftlab/internal/testutil"
 	transportv1 "raftlab/proto/raftlab/transport/v1"
 )
@@ -43,7 +44,7 @@ func TestSnapshot(t *testing.T) {
 			assert.EqualValues(t, size, a.peerStats().SnapshotBytesSent.Load()-before)
 			assert.EqualValues(t, i+1, a.peerStats().SnapshotsSent.Load())
 		}
-		transfers, _ := a.transport.SnapshotTransfers().Since(time.Time{})
+		transfers, _ := instrument.Of(a.transport).SnapshotTransfers.Since(time.Time{})
 		require.NotEmpty(t, transfers)
 		assert.False(t, transfers[len(transfers)-1].Unfinished)
 		_, largest := b.wire.get()

@@ -68,13 +68,16 @@ func split(chunking string, dst []frame, m *pb.Message, limit int) ([]frame, err
 	if whole.encodedSize() <= limit {
 		return append(dst, whole), nil
 	}
-	isSplittable := m.GetType() == pb.MsgApp && len(m.Entries) > 0
 	strategy := LookupChunking(chunking)
-	if !isSplittable || !strategy.SplitsAppends() {
+	if !isSplittable(m) || len(m.Entries) == 0 || !strategy.SplitsAppends() {
 		return dst, errTooLarge(whole.encodedSize(), limit, m.Entries)
 	}
 	return strategy.splitAppend(dst, m, limit)
 }
+
+// isSplittable reports whether the entries of m may travel in several frames. Each part of a forwarded
+// proposal is a proposal of its own.
+func isSplittable(m *pb.Message) bool { return m.GetType() == pb.MsgApp || m.GetType() == pb.MsgProp }
 
 // entryCutter appends the frames for m.Entries[i], which does not fit into one frame, to dst.
 type entryCutter func(dst []frame, m *pb.Message, i, limit int) []frame

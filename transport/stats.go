@@ -6,25 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"raftlab/internal/metric"
+	"raftlab/internal/instrument"
 )
-
-// Histogram is a live histogram that is safe for concurrent use. Its Snapshot method returns the
-// values recorded so far, with their Count, Mean and Quantile.
-type Histogram = metric.Histogram
-
-// SpanLog is a live log of when an operation recently ran. It is safe for concurrent use.
-type SpanLog = metric.SpanLog
-
-// SnapshotTransfers returns the log of the recent attempts to send a snapshot to any peer.
-func (t *Transport) SnapshotTransfers() *SpanLog { return &t.snapshotTransfers }
-
-// LongestSpan is a live record of the longest executions of an operation. It is safe for concurrent use.
-type LongestSpan = metric.LongestSpan
-
-// UnaryRPCs returns the record of the RPCs in which [PeerTransportUnary] has sent frames to any peer. Each
-// chunk of a snapshot counts as an RPC that lasts until its acknowledgment.
-func (t *Transport) UnaryRPCs() *LongestSpan { return &t.unaryRPCs }
 
 // PeerStats describes the connections to one peer. The struct tags of this and the following types
 // give each metric's name and help text in a node's status and in Prometheus.
@@ -133,18 +116,10 @@ type Counters struct {
 	SnapshotsResumed atomic.Uint64 `counter:"snapshots_resumed" usage:"interrupted snapshot transfers that were resumed"`
 	// SnapshotBytesResumed is the snapshot data that resumed transfers did not have to send again.
 	SnapshotBytesResumed atomic.Uint64 `counter:"snapshot_resumed_bytes" usage:"bytes of snapshot data that resumed transfers did not have to send again"`
-
-	// FrameBytes is the distribution of encoded frame sizes, before compression.
-	FrameBytes Histogram `histogram:"frame_bytes" usage:"encoded size of the frames sent, before compression"`
-	// RoundTrips is the distribution of round-trip times in nanoseconds, for a sample of frames.
-	RoundTrips Histogram `histogram:"round_trip_nanos" usage:"time from sending a frame to its acknowledgment, excluding the time for which the peer delayed the acknowledgment"`
 }
 
 // NodeStats holds the metrics that do not belong to any one peer.
 type NodeStats struct {
-	// Reassembly is the live distribution of the time between an entry's first and last fragment,
-	// in nanoseconds.
-	Reassembly *Histogram `histogram:"reassembly_nanos" usage:"time from receiving the first fragment of an entry to receiving the last"`
 	// DroppedUnknownPeer counts the messages that could not be routed to a peer.
 	DroppedUnknownPeer uint64 `counter:"messages_dropped_unknown_peer" usage:"messages dropped because the recipient is unknown, or because Raft forwarded them on behalf of another node"`
 	// NICBusy is the total time for which the interface has been transmitting at Config.NICBandwidth.
@@ -154,6 +129,7 @@ type NodeStats struct {
 // peerCounters is the part of a peer's state that survives a change of address.
 type peerCounters struct {
 	Counters
+	instrument.PeerHistograms
 
 	reportedUnreachable atomic.Bool            // since a lane last connected
 	snapshotProblem     atomic.Pointer[string] // why the last snapshot transfer failed, or nil
@@ -169,10 +145,16 @@ func (t *Transport) PeerStats() []PeerStats {
 	return stats
 }
 
+func (t *Transport) peerHistograms(id uint64) *instrument.PeerHistograms {
+	if p := (*t.peers.Load())[id]; p != nil {
+		return &p.counters.PeerHistograms
+	}
+	return new(instrument.PeerHistograms)
+}
+
 // NodeStats returns the metrics that do not belong to any one peer.
 func (t *Transport) NodeStats() NodeStats {
 	return NodeStats{
-		Reassembly:         t.reassembler.durations,
 		DroppedUnknownPeer: t.droppedUnknownPeer.Load(),
 		NICBusy:            t.nicBusy.Total(),
 	}

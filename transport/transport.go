@@ -1,12 +1,14 @@
 package transport
 
 import (
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"golang.org/x/time/rate"
 
+	"raftlab/internal/instrument"
 	"raftlab/internal/shaper"
 )
 
@@ -43,10 +45,19 @@ type Transport struct {
 	maxEntrySize uint64 // the last value passed to Handler.SetMaxEntrySize
 }
 
-// New returns a transport that has no peers yet. It calls h.Identity to learn the node's ID, and
-// h.SetMaxEntrySize with the initial limit. The caller must call [Transport.Register] to receive
-// messages, and [Transport.Close] to release the transport's resources.
+// New returns a transport that has no peers yet. h is usually a [NodeHandler]. The caller must call
+// [Transport.Register] to receive messages, and [Transport.Close] to release the transport's resources.
+//
+// New calls h.Identity to learn the node's ID, and h.SetMaxEntrySize with the initial limit. Like
+// raft.StartNode, it panics if the ID or the configuration is invalid; see [Config.Validate].
 func New(cfg Config, h Handler) *Transport {
+	if err := cfg.Validate(); err != nil {
+		panic(err)
+	}
+	if id := h.Identity().NodeID; isReservedID(id) {
+		panic(fmt.Errorf("transport: the handler's node ID is %d, which Raft reserves: use the ID in raft.Config", id))
+	}
+	cfg = cfg.WithDefaults()
 	t := &Transport{
 		localNode:   newLocalNode(cfg, h),
 		logLimiter:  rate.Sometimes{Interval: 10 * time.Second},
@@ -57,6 +68,8 @@ func New(cfg Config, h Handler) *Transport {
 		},
 		namedLinks: make(map[uint64]*link),
 	}
+	instrument.Of(t).Reassembly = t.reassembler.durations
+	instrument.Of(t).Peer = t.peerHistograms
 	t.nic = shaper.New(0, 0, cfg.NICBandwidth, &t.nicBusy)
 	t.defaultLink = newLink(t.selfID, 0, cfg.Faults)
 	t.peers.Store(&map[uint64]*peer{})

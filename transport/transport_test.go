@@ -11,6 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 	pb "go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
+
+	"raftlab/internal/instrument"
 )
 
 // forEachLayout runs a test with each combination of peer-transport and lanes.
@@ -35,9 +37,9 @@ func TestSendReceive(t *testing.T) {
 		}
 		a.transport.Send([]*pb.Message{heartbeat(1, 2)})
 		b.waitForEntries(t, sent...)
-		a.waitFor(t, "round trips", func() bool { return a.peerStats().RoundTrips.Snapshot().Count() > 0 })
+		a.waitFor(t, "round trips", func() bool { return instrument.Of(a.transport).Peer(2).RoundTrips.Snapshot().Count() > 0 })
 		assert.Equal(t, traffic{messages: 201}, a.drainedTraffic(t, 2))
-		assert.EqualValues(t, 201, a.peerStats().FrameBytes.Snapshot().Count())
+		assert.EqualValues(t, 201, instrument.Of(a.transport).Peer(2).FrameBytes.Snapshot().Count())
 		assert.EqualValues(t, map[string]int{LanesSplit: 2, LanesShared: 1}[cfg.Lanes], a.peerStats().Dials.Load())
 	})
 }

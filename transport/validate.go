@@ -1,17 +1,25 @@
 package transport
 
 import (
+	"fmt"
 	"math"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/confchange"
 	pb "go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
+	"google.golang.org/protobuf/proto"
 )
 
 // isReservedID reports whether Raft reserves a node ID: 0 means "no node", and the two highest IDs
 // address its local append and apply threads.
 func isReservedID(id uint64) bool { return id == raft.None || id >= math.MaxUint64-1 }
+
+// isRelayed reports whether From need not be the sender of m. In a request for a leadership transfer,
+// it is the next leader, and in a proposal it is the node that has forwarded it first.
+func isRelayed(m *pb.Message) bool {
+	return m.GetType() == pb.MsgTransferLeader || m.GetType() == pb.MsgProp
+}
 
 // validateMessage checks a complete message from the network. Raft trusts its input, and some
 // messages would make it panic or corrupt its state. self is this node's ID, and from is the
@@ -29,9 +37,9 @@ func validateMessage(m *pb.Message, self, from uint64) error {
 		return deniedf("%s for node %d arrived at node %d", msgType, m.GetTo(), self)
 	case isReservedID(m.GetFrom()):
 		return deniedf("%s is from the reserved node ID %d", msgType, m.GetFrom())
-	case m.GetFrom() == self:
+	case m.GetFrom() == self && !isRelayed(m):
 		return deniedf("%s is from node %d to itself", msgType, self)
-	case m.GetFrom() != from:
+	case m.GetFrom() != from && !isRelayed(m):
 		return deniedf("%s from node %d arrived on a connection of node %d", msgType, m.GetFrom(), from)
 	case len(m.Responses) > 0:
 		return deniedf("%s carries responses, which are local to a node", msgType)
@@ -64,7 +72,7 @@ func validateByType(m *pb.Message) error {
 		}
 	case pb.MsgVote, pb.MsgVoteResp, pb.MsgPreVote, pb.MsgPreVoteResp, pb.MsgTimeoutNow, pb.MsgTransferLeader:
 	case pb.MsgProp:
-		return deniedf("MsgProp arrived from the network, but proposal forwarding is disabled")
+		return validateProposal(m)
 	case pb.MsgHup, pb.MsgBeat, pb.MsgUnreachable, pb.MsgSnapStatus, pb.MsgCheckQuorum, pb.MsgForgetLeader,
 		pb.MsgStorageAppend, pb.MsgStorageAppendResp, pb.MsgStorageApply, pb.MsgStorageApplyResp:
 		return deniedf("%s arrived from the network, but it is local to a node", msgType)
@@ -102,6 +110,32 @@ func validateReadIndex(m *pb.Message) error {
 	return nil
 }
 
+// validateProposal checks a proposal that a follower has forwarded.
+func validateProposal(m *pb.Message) error {
+	switch {
+	case m.GetTerm() != 0:
+		return invalidf("MsgProp has term %d, expected none", m.GetTerm())
+	case len(m.GetEntries()) == 0:
+		return invalidf("MsgProp has no entries")
+	}
+	for i, e := range m.GetEntries() {
+		var err error
+		switch e.GetType() {
+		case pb.EntryNormal:
+		case pb.EntryConfChange:
+			err = proto.Unmarshal(e.GetData(), new(pb.ConfChange))
+		case pb.EntryConfChangeV2:
+			err = proto.Unmarshal(e.GetData(), new(pb.ConfChangeV2))
+		default:
+			err = fmt.Errorf("unknown type %d", e.GetType())
+		}
+		if err != nil {
+			return invalidf("MsgProp has an invalid entry at position %d: %v", i, err)
+		}
+	}
+	return nil
+}
+
 // validateAppend checks that the entries follow m.Index without gaps, and that their terms neither
 // decrease nor exceed the leader's term.
 func validateAppend(m *pb.Message) error {
@@ -115,8 +149,8 @@ func validateAppend(m *pb.Message) error {
 		return invalidf("MsgApp in term %d follows an entry from the later term %d", m.GetTerm(), prevTerm)
 	case prevIndex > math.MaxUint64-uint64(len(m.GetEntries()))-1:
 		return invalidf("MsgApp follows index %d, so the next index would overflow", prevIndex)
-	case (prevIndex == 0) != (prevTerm == 0):
-		return invalidf("MsgApp follows index %d in term %d, but only index 0 has term 0", prevIndex, prevTerm)
+	case prevIndex == 0 && prevTerm != 0: // a later index has term 0 if a service bootstraps from such a snapshot
+		return invalidf("MsgApp follows index 0 in term %d, expected term 0", prevTerm)
 	}
 
 	for i, e := range m.GetEntries() {

@@ -39,6 +39,9 @@ func TestValidate(t *testing.T) {
 		}
 		return m
 	}
+	proposal := func(entries ...*pb.Entry) *pb.Message {
+		return message(pb.MsgProp, func(m *pb.Message) { m.Term, m.Entries = nil, entries })
+	}
 	appended := func(change func(*pb.Message)) *pb.Message {
 		m := appendMessage(5, 10, 10)
 		change(m)
@@ -82,7 +85,13 @@ func TestValidate(t *testing.T) {
 		{name: "MsgStorageApply", m: message(pb.MsgStorageApply, nil), code: denied},
 		{name: "MsgStorageApplyResp", m: message(pb.MsgStorageApplyResp, nil), code: denied},
 		{name: "MsgForgetLeader", m: message(pb.MsgForgetLeader, nil), code: denied},
-		{name: "MsgProp", m: message(pb.MsgProp, func(m *pb.Message) { m.Entries = []*pb.Entry{{}} }), code: denied},
+		{name: "MsgProp", m: proposal(&pb.Entry{}), code: ok},
+		{name: "MsgProp without entries", m: proposal(), code: invalid},
+		{name: "MsgProp of an unknown type", m: proposal(&pb.Entry{Type: pb.EntryType(9).Enum()}), code: invalid},
+		{name: "bad change", m: proposal(&pb.Entry{Type: pb.EntryConfChange.Enum(), Data: []byte{1}}), code: invalid},
+		{name: "bad V2 change", m: proposal(&pb.Entry{Type: pb.EntryConfChangeV2.Enum(), Data: []byte{1}}), code: invalid},
+		{name: "MsgProp with a term", m: message(pb.MsgProp, func(m *pb.Message) { m.Entries = []*pb.Entry{{}} }), code: invalid},
+		{name: "transfer to another", m: message(pb.MsgTransferLeader, func(m *pb.Message) { m.From = new(uint64(7)) }), code: ok},
 		{name: "unknown type", m: message(99, nil), code: invalid},
 		{name: "responses", m: message(pb.MsgVote, func(m *pb.Message) { m.Responses = []*pb.Message{{}} }), code: denied},
 		{

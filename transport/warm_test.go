@@ -9,6 +9,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	pb "go.etcd.io/raft/v3/raftpb"
+
+	"raftlab/internal/instrument"
 )
 
 func TestOnlyALeaderKeepsItsLogLaneWarm(t *testing.T) {
@@ -24,9 +26,9 @@ func TestOnlyALeaderKeepsItsLogLaneWarm(t *testing.T) {
 			// The peer acknowledges each filler, which yields a round-trip time.
 			countFillers := func() int {
 				settle()
-				before := a.peerStats().RoundTrips.Snapshot().Count()
+				before := instrument.Of(a.transport).Peer(2).RoundTrips.Snapshot().Count()
 				time.Sleep(10 * maxIdleTime)
-				return int(a.peerStats().RoundTrips.Snapshot().Count() - before)
+				return int(instrument.Of(a.transport).Peer(2).RoundTrips.Snapshot().Count() - before)
 			}
 			assert.Zero(t, countFillers(), "as a follower")
 			leads.Store(true)

@@ -4,6 +4,7 @@ import (
 	"runtime/debug"
 	"time"
 
+	"raftlab/internal/instrument"
 	"raftlab/internal/metric"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 )
@@ -27,8 +28,8 @@ func (n *Node) activity(since time.Time) *clusterv1.Activity {
 	}
 	a.GarbageCollections = convert(garbageCollections(since))
 	a.SnapshotsSaved = convert(n.replica.SnapshotSaves().Since(since))
-	a.SnapshotsSent = convert(n.transport.SnapshotTransfers().Since(since))
-	if s, ok := n.transport.UnaryRPCs().Since(since); ok {
+	a.SnapshotsSent = convert(instrument.Of(n.transport).SnapshotTransfers.Since(since))
+	if s, ok := instrument.Of(n.transport).UnaryRPCs.Since(since); ok {
 		a.LongestUnaryRpc = spanToProto(s)
 	}
 	return a

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"raftlab/internal/instrument"
 	"raftlab/internal/metric"
 	"raftlab/kv/internal/forward"
 	"raftlab/kv/internal/inflight"
@@ -34,6 +35,7 @@ func (n *Node) forEachMetric(status replica.Status, visit func(peer uint64, m me
 	metric.Each(memlimit.ReadStats(), visitOwn)
 	metric.Each(n.capacity.counters(), visitOwn)
 	metric.Each(n.limiter.Stats(), visitOwn)
+	metric.Each(instrument.Of(n.transport), visitOwn)
 	metric.Each(n.transport.NodeStats(), visitOwn)
 	if n.certificate != nil {
 		metric.Each(n.certificate.Expiry(), visitOwn)
@@ -51,6 +53,7 @@ func (n *Node) forEachMetric(status replica.Status, visit func(peer uint64, m me
 		visitPeer := func(m metric.Metric) { visit(peer.ID, m) }
 		metric.Each(peer, visitPeer)
 		metric.Each(peer.Counters, visitPeer)
+		metric.Each(instrument.Of(n.transport).Peer(peer.ID), visitPeer)
 	}
 }
 
@@ -63,7 +66,7 @@ func MetricNames() map[string]bool {
 		&replica.Status{}, &replica.Progress{}, &replica.Counters{}, &replica.Histograms{}, &storage.Counters{},
 		&transport.NodeStats{}, &transport.PeerStats{}, &transport.Counters{}, &auth.Expiry{},
 		&forward.Counters{}, &inflight.Stats{}, &memlimit.Stats{}, &kvservice.Histograms{}, &kvservice.Counters{},
-		&capacityCounters{},
+		&capacityCounters{}, &instrument.Set{}, &instrument.PeerHistograms{},
 	} {
 		metric.Each(declared, func(m metric.Metric) { isGauge[m.Name] = m.Kind == metric.KindGauge })
 	}

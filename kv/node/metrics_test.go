@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc/codes"
 
+	"raftlab/internal/instrument"
 	"raftlab/internal/metric"
 	"raftlab/internal/testutil"
 	"raftlab/kv/internal/forward"
@@ -55,11 +56,14 @@ func eachDeclared(f func(ofPeer bool, m metric.Metric)) {
 		capacityCounters{},
 		storage.Counters{},
 		transport.NodeStats{},
+		&instrument.Set{Reassembly: new(metric.Histogram)},
 		auth.Expiry{},
 	} {
 		metric.Each(of, func(m metric.Metric) { f(false, m) })
 	}
-	for _, of := range []any{transport.PeerStats{}, &transport.Counters{}, replica.Progress{}} {
+	for _, of := range []any{
+		transport.PeerStats{}, &transport.Counters{}, &instrument.PeerHistograms{}, replica.Progress{},
+	} {
 		metric.Each(of, func(m metric.Metric) { f(true, m) })
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"sync"
 
 	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"raftlab/internal/timer"
 	"raftlab/kv/internal/replica"
@@ -39,6 +41,9 @@ func (h peerHandler) Identity() transport.Identity {
 
 // Step implements transport.Handler.
 func (h peerHandler) Step(clusterID uint64, m *raftpb.Message) error {
+	if m.GetType() == raftpb.MsgProp { // it would bypass admission control
+		return status.Error(codes.PermissionDenied, "MsgProp arrived from the network, but proposal forwarding is disabled")
+	}
 	// An empty log accepts only an append that starts at the first entry.
 	startsLog := m.GetType() == raftpb.MsgApp && m.GetIndex() == 0 && len(m.GetEntries()) > 0
 	return h.member.runInCluster(clusterID, startsLog, func() { h.replica.Step(m) })
