@@ -80,7 +80,8 @@ func (w *workers) handleReady(rd *raft.Ready) error {
 	if len(rd.ReadStates) > 0 {
 		w.updates.push(task[update]{work: update{reads: rd.ReadStates}})
 	}
-	return w.node.transport.send(immediate)
+	w.node.transport.Send(immediate)
+	return nil
 }
 
 // waitForStalledDisk silences a leader whose fsync has taken longer than an election timeout, so that its
@@ -145,7 +146,8 @@ func (w *workers) deliver(ctx context.Context, responses []*raftpb.Message) erro
 			return err
 		}
 	}
-	return w.node.transport.send(remote)
+	w.node.transport.Send(remote)
+	return nil
 }
 
 // queue passes items from any goroutines to one. It has no limit, so push never blocks. The library

@@ -49,6 +49,15 @@ type Settings struct {
 
 	SnapshotCount  int `setting:"snapshot-count" role:"tuning" default:"10000" min:"1" usage:"number of entries between snapshots" source:"raft.MemoryStorage.CreateSnapshot"`
 	CatchUpEntries int `setting:"snapshot-catchup-entries" role:"tuning" default:"10000" usage:"number of entries that stay in the log after a snapshot; a follower that needs older ones gets the snapshot" source:"raft.MemoryStorage.Compact"`
+
+	// These configure package transport; see transport.go.
+	MaxMessageSize setting.Size `setting:"max-message-size" aliases:"grpc.MaxRecvMsgSize" role:"tuning" default:"4MiB" min:"0|512" max:"2147483647" limit:"max_message_size_reached" usage:"maximum size of a gRPC message from a peer; 0 for no limit" source:"grpc.MaxRecvMsgSize"`
+	Chunking       string       `setting:"chunking" role:"tuning" default:"none" values:"none,raft,reactive,fragment" evidence:"chunk_size_reached,max_message_size_reached" usage:"strategy for splitting large appends into messages; snapshots are always sent in chunks" source:"transport.Config.Chunking"`
+	ChunkSize      setting.Size `setting:"chunk-size" role:"tuning" needs:"chunking=raft,fragment" min:"0|512" auto:"0" limit:"chunk_size_reached,snapshot_chunk_size_reached" usage:"target size of a message between nodes (default: 1MiB, or max-message-size if that is smaller)" source:"transport.Config.ChunkSize"`
+	PeerTransport  string       `setting:"peer-transport" role:"tuning" default:"stream" values:"unary,stream" evidence:"appends_sent" usage:"type of RPC that carries Raft messages: stream pipelines them, and unary sends one chunk per round trip" source:"transport.Config.PeerTransport"`
+	Compression    string       `setting:"compression" role:"tuning" default:"none" values:"none,zstd,gzip" evidence:"compression_saved_bytes" usage:"compression algorithm for messages to peers" source:"grpc.UseCompressor"`
+	Lanes          string       `setting:"lanes" role:"tuning" default:"split" values:"shared,split" evidence:"appends_blocking_lane" usage:"whether votes and heartbeats get their own connection to each peer, as in etcd, or share it with log entries" source:"transport.Config.Lanes"`
+	GRPCWindow     setting.Size `setting:"grpc-window" role:"tuning" default:"0" min:"0|64KiB" max:"2147483647" nonzero:"32MiB" limit:"grpc_window_reached" usage:"HTTP/2 flow-control window; 0 lets gRPC size it dynamically" source:"grpc.StaticStreamWindowSize, grpc.StaticConnWindowSize"`
 }
 
 // config returns the library's configuration, without an ID, a storage or a logger.
@@ -58,7 +67,7 @@ func (s *Settings) config() (*raft.Config, error) {
 			s.MaxInflightBytes, s.MaxSizePerMsg)
 	}
 	return &raft.Config{
-		MaxSizePerMsg:             uint64(s.MaxSizePerMsg),
+		MaxSizePerMsg:             s.appendSize(),
 		MaxInflightMsgs:           s.MaxInflightMsgs,
 		MaxInflightBytes:          uint64(s.MaxInflightBytes),
 		MaxCommittedSizePerReady:  uint64(s.MaxCommittedSizePerReady),

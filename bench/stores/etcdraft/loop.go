@@ -61,15 +61,11 @@ func (n *node) handleReady(rd *raft.Ready) error {
 	} else {
 		late = rd.Messages
 	}
-	if err := n.transport.send(early); err != nil {
-		return err
-	}
+	n.transport.Send(early)
 	if err := n.save(write{snapshot: rd.Snapshot, entries: rd.Entries, hardState: rd.HardState}); err != nil {
 		return err
 	}
-	if err := n.transport.send(late); err != nil {
-		return err
-	}
+	n.transport.Send(late)
 
 	if err := n.apply(update{snapshot: rd.Snapshot, entries: rd.CommittedEntries, reads: rd.ReadStates}); err != nil {
 		return err

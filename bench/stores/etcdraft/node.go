@@ -29,7 +29,7 @@ type node struct {
 	settings  *Settings
 	raft      raft.Node
 	storage   *raft.MemoryStorage // the same one after a restart
-	transport *transport
+	transport *network
 	state     *stateMachine
 	rounds    *readRounds // nil if each get has its own
 
@@ -76,7 +76,7 @@ func startNode(h *target.Host) (target.Node, error) {
 	cfg.Applied = n.snapshotIndex // the log retains older entries, which the library would deliver again
 	cfg.Logger = &raft.DefaultLogger{Logger: log.New(os.Stderr, fmt.Sprintf("node %d ", h.ID), log.Lmicroseconds)}
 	n.raft = raft.RestartNode(cfg)
-	if n.transport, err = startTransport(h, n.raft); err != nil {
+	if n.transport, err = startNetwork(h, n.raft); err != nil {
 		n.raft.Stop()
 		return nil, err
 	}
