@@ -39,7 +39,7 @@ func (s logStore) StoreLog(entry *raft.Log) error { return s.StoreLogs([]*raft.L
 func (s logStore) StoreLogs(entries []*raft.Log) error {
 	size := 0
 	for _, entry := range entries {
-		size += len(entry.Data)
+		size += len(entry.Data) + len(entry.Extensions)
 	}
 	s.fsync(size)
 	return s.InmemStore.StoreLogs(entries)

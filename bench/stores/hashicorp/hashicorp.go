@@ -1,5 +1,5 @@
 // Package hashicorp is a key-value store on github.com/hashicorp/raft, whose nodes run on the hosts of
-// raftlab with the library's own NetworkTransport.
+// raftlab with the library's own NetworkTransport, or with one on gRPC.
 //
 // It uses only raftlab's public API. To measure a service of your own, copy this directory, replace the
 // state machine, and pass [System] to raftbench.Main.
@@ -22,7 +22,7 @@ func System() target.System {
 	setting.SetDefaults(settings)
 	return target.System{
 		Name:        "hashicorp",
-		Usage:       "a key-value store on hashicorp/raft and its NetworkTransport",
+		Usage:       "a key-value store on hashicorp/raft, over its own TCP transport or over gRPC",
 		Settings:    settings,
 		StartNode:   startNode,
 		Consistency: func(any) string { return "linearizable" },

@@ -20,10 +20,21 @@ type Storage struct {
 	Snapshots raft.SnapshotStore
 }
 
-// Node implements target.Node and target.Hasher. It is safe for concurrent use.
+// transport is a tcpTransport or a grpcTransport.
+type transport interface {
+	raft.Transport
+	raft.WithPreVote // the library looks for these two at run time
+	raft.WithClose
+
+	// interrupt ends the RPCs for which a shutdown could otherwise wait forever.
+	interrupt()
+}
+
+// Node implements target.Node, target.Hasher and target.Joiner. It is safe for concurrent use.
 type Node struct {
 	raft      *raft.Raft
-	transport *transport
+	transport transport
+	chunkSize int // 0 if a put is always one entry
 	logger    hclog.Logger
 	state     *stateMachine
 
@@ -33,8 +44,11 @@ type Node struct {
 	readableTerm atomic.Uint64
 }
 
-// The lab looks for Hash at run time.
-var _ target.Hasher = (*Node)(nil)
+// The lab looks for Hash and AddLearner at run time.
+var (
+	_ target.Hasher = (*Node)(nil)
+	_ target.Joiner = (*Node)(nil)
+)
 
 // Open starts the node that has the address peers[id-1]. The node takes ownership of stream, and logs
 // to stderr.
@@ -46,15 +60,20 @@ func Open(s *Settings, id int, peers []string, stream raft.StreamLayer, storage 
 	cfg.LocalID = serverID(id)
 	cfg.Logger = hclog.New(&hclog.LoggerOptions{Name: fmt.Sprint("node ", id), Level: hclog.Info})
 
-	n := &Node{logger: cfg.Logger, state: newStateMachine()}
-	n.transport = newTransport(stream, s.MaxRPCsInFlight, cfg.Logger)
+	n := &Node{logger: cfg.Logger, state: newStateMachine(), chunkSize: int(s.ChunkSize)}
+	if s.Transport == "grpc" {
+		n.transport = newGRPCTransport(s, stream)
+	} else {
+		n.transport = newTCPTransport(s, stream, cfg.Logger)
+	}
 	n.raft, err = raft.NewRaft(cfg, n.state, storage.Logs, storage.Stable, storage.Snapshots, n.transport)
 	if err != nil {
 		return nil, errors.Join(err, n.transport.Close())
 	}
 	n.verifyLeader = func() error { return n.raft.VerifyLeader().Error() }
 
-	// The other nodes learn the members from the log, so node 1 wins the first election.
+	// The other nodes learn the members from the log, so node 1 wins the first election, and a node that
+	// joins later starts like them.
 	if id == 1 {
 		err := n.raft.BootstrapCluster(members(peers)).Error()
 		if hasRestarted := errors.Is(err, raft.ErrCantBootstrap); err != nil && !hasRestarted {
@@ -75,9 +94,18 @@ func members(peers []string) raft.Configuration {
 	return c
 }
 
-// Put implements target.Node. If it fails with raft.ErrNotLeader, the write has not been proposed.
+// Put implements target.Node. If it fails with raft.ErrNotLeader, the write has no effect.
 func (n *Node) Put(_ context.Context, key, value []byte) error {
-	return n.raft.Apply(encodePut(key, value), 0).Error()
+	// Only the last entry decides: it fails unless all the others have been applied.
+	var last raft.ApplyFuture
+	for entry := range split(encodePut(key, value), n.chunkSize) {
+		last = n.raft.ApplyLog(entry, 0)
+	}
+	if err := last.Error(); err != nil {
+		return err
+	}
+	err, _ := last.Response().(error)
+	return err
 }
 
 // Get implements target.Node. It reads as Consul's consistent mode does: a barrier, once per term,
@@ -102,6 +130,11 @@ func (n *Node) Get(_ context.Context, key []byte) (value []byte, found bool, err
 	return value, found, nil
 }
 
+// AddLearner implements target.Joiner.
+func (n *Node) AddLearner(_ context.Context, id int, addr string) error {
+	return n.raft.AddNonvoter(serverID(id), raft.ServerAddress(addr), 0, 0).Error()
+}
+
 // Status implements target.Node.
 func (n *Node) Status() target.Status {
 	return target.Status{
@@ -117,9 +150,8 @@ func (n *Node) Hash() (applied uint64, hash []byte) { return n.state.hash() }
 // Stop implements target.Node.
 func (n *Node) Stop() {
 	shutdown := n.raft.Shutdown()
-	n.transport.closePipelines()
-	if err := shutdown.Error(); err != nil { // this also closes the transport's listener
+	n.transport.interrupt()
+	if err := shutdown.Error(); err != nil { // this also closes the transport
 		n.logger.Error("failed to shut down", "error", err)
 	}
-	n.transport.CloseStreams()
 }

@@ -15,28 +15,35 @@ import (
 
 // stateMachine is the replicated map. It is safe for concurrent use.
 type stateMachine struct {
-	mu   sync.RWMutex
-	puts uint64            // the number applied
-	data map[string][]byte // its values are never modified
+	mu     sync.RWMutex
+	puts   uint64            // the number applied
+	data   map[string][]byte // its values are never modified
+	chunks assembler
 }
 
 // The library looks for ApplyBatch at run time, and silently does without it.
 var _ raft.BatchingFSM = (*stateMachine)(nil)
 
-func newStateMachine() *stateMachine { return &stateMachine{data: map[string][]byte{}} }
+func newStateMachine() *stateMachine {
+	return &stateMachine{data: map[string][]byte{}, chunks: newAssembler()}
+}
 
 // encodePut returns the command for a put: the length of the key as a varint, the key, and the value.
 func encodePut(key, value []byte) []byte {
 	return slices.Concat(binary.AppendUvarint(nil, uint64(len(key))), key, value)
 }
 
-// Apply implements raft.FSM.
+// Apply implements raft.FSM. It returns nil or errChunkLost.
 func (m *stateMachine) Apply(entry *raft.Log) any {
-	keyLen, keyStart := binary.Uvarint(entry.Data)
-	keyEnd := keyStart + int(keyLen)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.data[string(entry.Data[keyStart:keyEnd])] = entry.Data[keyEnd:]
+	put, err := m.chunks.add(entry)
+	if put == nil {
+		return err
+	}
+	keyLen, keyStart := binary.Uvarint(put)
+	keyEnd := keyStart + int(keyLen)
+	m.data[string(put[keyStart:keyEnd])] = put[keyEnd:]
 	m.puts++
 	return nil
 }
@@ -44,12 +51,13 @@ func (m *stateMachine) Apply(entry *raft.Log) any {
 // ApplyBatch implements raft.BatchingFSM, as Vault does. Unlike Apply, it also receives configuration
 // changes.
 func (m *stateMachine) ApplyBatch(entries []*raft.Log) []any {
-	for _, entry := range entries {
+	responses := make([]any, len(entries))
+	for i, entry := range entries {
 		if entry.Type == raft.LogCommand {
-			m.Apply(entry)
+			responses[i] = m.Apply(entry)
 		}
 	}
-	return make([]any, len(entries))
+	return responses
 }
 
 func (m *stateMachine) get(key []byte) (value []byte, found bool) {
@@ -72,7 +80,7 @@ func (m *stateMachine) hash() (puts uint64, hash []byte) {
 func (m *stateMachine) clone() *snapshot {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	return &snapshot{Puts: m.puts, Data: maps.Clone(m.data)}
+	return &snapshot{Puts: m.puts, Data: maps.Clone(m.data), Chunks: m.chunks.clone()}
 }
 
 // Snapshot implements raft.FSM.
@@ -80,7 +88,7 @@ func (m *stateMachine) Snapshot() (raft.FSMSnapshot, error) { return m.clone(), 
 
 // Restore implements raft.FSM.
 func (m *stateMachine) Restore(r io.ReadCloser) error {
-	s := snapshot{Data: map[string][]byte{}}
+	s := snapshot{Data: map[string][]byte{}, Chunks: newAssembler()}
 	if err := errors.Join(gob.NewDecoder(r).Decode(&s), r.Close()); err != nil {
 		return err
 	}
@@ -88,13 +96,15 @@ func (m *stateMachine) Restore(r io.ReadCloser) error {
 	defer m.mu.Unlock()
 	m.puts = s.Puts
 	m.data = s.Data
+	m.chunks = s.Chunks
 	return nil
 }
 
 // snapshot is a copy of a stateMachine. It implements raft.FSMSnapshot.
 type snapshot struct {
-	Puts uint64
-	Data map[string][]byte
+	Puts   uint64
+	Data   map[string][]byte
+	Chunks assembler // a snapshot can fall between the chunks of a put
 }
 
 // Persist leaves it to the library to close or to cancel the sink.

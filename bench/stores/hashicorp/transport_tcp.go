@@ -2,42 +2,46 @@ package hashicorp
 
 import (
 	"context"
-	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 )
 
-// The library has no defaults for these. They are Consul's.
-const (
-	rpcTimeout = 10 * time.Second
-	maxPool    = 3 // idle connections to each peer
-)
+// maxPool is the number of idle connections to each peer. The library has no default, and this is Consul's.
+const maxPool = 3
 
-// transport is the library's NetworkTransport, with a way to close its pipelines. Shutdown waits for
+// tcpTransport is the library's NetworkTransport, with a way to close its pipelines. Shutdown waits for
 // them, and has hung without that.
-type transport struct {
+type tcpTransport struct {
 	*raft.NetworkTransport
 
 	closing        context.Context
 	closePipelines context.CancelFunc // also those that open later
 }
 
-func newTransport(stream raft.StreamLayer, maxRPCsInFlight int, logger hclog.Logger) *transport {
-	t := &transport{NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+func newTCPTransport(s *Settings, stream raft.StreamLayer, logger hclog.Logger) *tcpTransport {
+	t := &tcpTransport{NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream:          stream,
 		MaxPool:         maxPool,
-		MaxRPCsInFlight: maxRPCsInFlight,
-		Timeout:         rpcTimeout,
+		MaxRPCsInFlight: s.MaxRPCsInFlight,
+		Timeout:         s.Timeout,
 		Logger:          logger,
 	})}
 	t.closing, t.closePipelines = context.WithCancel(context.Background())
 	return t
 }
 
+func (t *tcpTransport) interrupt() { t.closePipelines() }
+
+// Close implements raft.WithClose.
+func (t *tcpTransport) Close() error {
+	defer t.CloseStreams()
+	return t.NetworkTransport.Close()
+}
+
 // AppendEntriesPipeline implements raft.Transport.
-func (t *transport) AppendEntriesPipeline(id raft.ServerID, addr raft.ServerAddress) (raft.AppendPipeline, error) {
-	pipeline, err := t.NetworkTransport.AppendEntriesPipeline(id, addr)
+func (t *tcpTransport) AppendEntriesPipeline(id raft.ServerID, to raft.ServerAddress) (raft.AppendPipeline, error) {
+	pipeline, err := t.NetworkTransport.AppendEntriesPipeline(id, to)
 	if err != nil {
 		return nil, err
 	}
