@@ -101,7 +101,7 @@ type Config struct {
 	// provides it for target.System.StartNode.
 	//
 	// Of the settings of Node, only storage and those of the hardware apply. Any node may win the first election.
-	// The cluster has no client and no [Cluster.Status], and its members cannot change.
+	// The cluster has no client and no [Cluster.Status], and cannot transfer its leadership.
 	StartHosted func(h *host.Host, dir string) (Hosted, error) `json:"-"`
 	// BeforeClose, if not nil, is called before [Cluster.Close] kills the nodes, which [Start] also does if it fails.
 	BeforeClose func() `json:"-"`

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 
 	"raftlab/internal/host"
 	"raftlab/internal/shaper"
+	"raftlab/internal/timer"
 	"raftlab/kv/node"
 	labv1 "raftlab/proto/raftlab/lab/v1"
 	"raftlab/transport"
@@ -21,11 +23,17 @@ const stopTimeout = 10 * time.Second
 // statusProbeTimeout is the time in which nodes without a leader must report their status, or be blamed for that.
 const statusProbeTimeout = 3 * time.Second
 
+// joinPollInterval is how often a join looks for a new leader, and repeats a request that has failed.
+const joinPollInterval = 10 * time.Millisecond
+
 // Hosted is the code of a node that [Config.StartHosted] has started.
 // Its methods must be safe for concurrent use, and may block.
 type Hosted interface {
 	// Leads returns whether the node believes that it is the leader, and its term.
 	Leads() (isLeader bool, term uint64)
+	// AddLearner asks the node, which is believed to lead, to add a member without a vote. It is called again after an
+	// error, unless that wraps [ErrUnsupported].
+	AddLearner(ctx context.Context, id uint64, addr string) error
 	// Stop ends the node, whose host has been killed.
 	Stop()
 }
@@ -83,6 +91,7 @@ func (c *Cluster) bootHost(id uint64) *host.Host {
 		FsyncLatency:  shaper.NewLogNormal(cfg.DiskDelay, cfg.DiskDelayP99, c.cfg.Seed, id),
 		ClientDelay:   c.cfg.ClientDelayOf(id),
 	})
+	h.SetFaults(nil, c.cfg.LinkConfig(id, laterNode).Faults())
 	for _, peer := range c.cfg.ids() {
 		if peer != id {
 			h.SetFaults([]uint64{peer}, c.cfg.LinkConfig(id, peer).Faults())
@@ -109,6 +118,38 @@ func (c *Cluster) startHosted(ctx context.Context, h *host.Host) (*Node, error) 
 	}
 	r := &hostedRunner{host: h, code: code, stopped: make(chan struct{})}
 	return &Node{ID: id, Addr: h.Addr(), PeerAddr: h.Addr(), runner: r, done: h.Done(), cpu: h.CPU()}, nil
+}
+
+// joinHosted asks one leader after another to add a node, until one has done so or ctx is done.
+func (c *Cluster) joinHosted(ctx context.Context, n *Node) error {
+	var refusal error // of the latest leader
+	for {
+		leader, err := c.Leader(ctx)
+		if err != nil {
+			return cmp.Or(refusal, err)
+		}
+		refusal = c.askToAdd(ctx, leader, n)
+		if refusal == nil || errors.Is(refusal, ErrUnsupported) || timer.Sleep(ctx, joinPollInterval) != nil {
+			return refusal
+		}
+	}
+}
+
+// askToAdd asks a hosted leader to add a node. It gives up once another node leads, because a leader that is
+// partitioned may never respond.
+func (c *Cluster) askToAdd(ctx context.Context, leader, n *Node) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func() {
+		for timer.Sleep(ctx, joinPollInterval) == nil {
+			if current, _ := c.CurrentLeader(ctx); current != nil && current != leader { // it is nil after an error
+				cancel()
+			}
+		}
+	}()
+	r := leader.runner.(*hostedRunner)
+	_, err := host.Run(ctx, r.host, func() (struct{}, error) { return struct{}{}, r.code.AddLearner(ctx, n.ID, n.Addr) })
+	return err
 }
 
 func (r *hostedRunner) leads(ctx context.Context) (isLeader bool, term uint64, err error) {

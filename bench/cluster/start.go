@@ -60,7 +60,7 @@ func (c *Cluster) RestartWith(ctx context.Context, id uint64, cfg node.Config) (
 // of shared.
 func (c *Cluster) startLateNode(ctx context.Context, id uint64, previous *Node, shared node.Config) (*Node, error) {
 	switch {
-	case c.isAdopted, c.cfg.StartHosted != nil && previous == nil:
+	case c.isAdopted:
 		return nil, ErrUnsupported
 	case c.cfg.StartHosted != nil:
 		return c.startHosted(ctx, c.bootHost(id))

@@ -12,7 +12,8 @@ import (
 type Host struct {
 	// ID is the ID of the node, which counts from 1.
 	ID int
-	// Peers has the address of every node, in the form IP:port. Peers[ID-1] is this node's own.
+	// Peers has the address of every initial member, in the form IP:port. Peers[ID-1] is this node's own, so for a
+	// node that joins, the list continues up to its ID.
 	Peers []string
 	// Joins reports that the node is no initial member. It must not form a cluster, but wait until the leader
 	// contacts it; see [Joiner]. That also holds when it restarts.
@@ -22,7 +23,7 @@ type Host struct {
 
 	// Listener accepts the connections that other nodes dial.
 	Listener net.Listener
-	// Dial connects to one of Peers. It is safe for concurrent use.
+	// Dial connects to one of Peers, or to a node that joins. It is safe for concurrent use.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 	// Sync takes as long as an fsync after a write of size bytes, and stores nothing. With storage=memory, and
 	// once the node has been killed, it returns at once. It is safe for concurrent use.

@@ -13,6 +13,7 @@ import (
 	"raftlab/internal/metric"
 	"raftlab/internal/shaper"
 	"raftlab/internal/simcpu"
+	"raftlab/transport"
 )
 
 // Hardware describes a host, except for its links.
@@ -40,7 +41,6 @@ type Host struct {
 	listener  *listener
 	nic       *shaper.Shaper
 	nicBusy   metric.BusyTime
-	links     []*link                       // to each host, by its ID minus 1
 	responses *responseQueue                // nil if the interface is unlimited
 	abandoned atomic.Pointer[chan struct{}] // closed and replaced by AbandonCalls
 
@@ -51,21 +51,20 @@ type Host struct {
 
 	mu      sync.Mutex
 	sockets map[net.Conn]bool // the open ones; nil once the host has been killed
+	links   map[int]*link     // by the ID of the peer; see linkTo
+	faults  transport.Faults  // of the links that are yet to be made
 }
 
 // Boot starts the host with the given ID, or restarts one that has been killed. Its links have no faults. The
-// caller must kill it.
+// caller must kill it. An ID beyond the size of the network is that of a host which joins.
 func (n *Network) Boot(id int, hardware Hardware) *Host {
-	h := &Host{network: n, id: id, hardware: hardware, sockets: map[net.Conn]bool{}}
+	h := &Host{network: n, id: id, hardware: hardware, sockets: map[net.Conn]bool{}, links: map[int]*link{}}
 	labels := pprof.Labels("node", fmt.Sprintf("node%d", id)) // as raftkv has them
 	h.alive, h.end = context.WithCancel(pprof.WithLabels(context.Background(), labels))
 
 	h.listener = newListener(address(id))
 	h.abandoned.Store(new(make(chan struct{})))
 	h.nic = shaper.New(0, 0, hardware.NICBandwidth, &h.nicBusy)
-	for range n.hosts {
-		h.links = append(h.links, newLink())
-	}
 	if hardware.NICBandwidth > 0 {
 		h.responses = newResponseQueue(h.alive, h.nic)
 	}
@@ -75,7 +74,9 @@ func (n *Network) Boot(id int, hardware Hardware) *Host {
 	}
 
 	n.wire.attach(h)
-	n.hosts[id-1].Store(h)
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.hosts[id] = h
 	return h
 }
 
@@ -85,10 +86,14 @@ func (h *Host) ID() int { return h.id }
 // Addr returns the address of [Host.Listener].
 func (h *Host) Addr() string { return address(h.id).String() }
 
-// Peers returns the addresses of all hosts, including this one, in the order of their IDs.
+// Joins reports whether the host is not one of the initial ones.
+func (h *Host) Joins() bool { return h.id > h.network.size }
+
+// Peers returns the addresses of the initial hosts, in the order of their IDs. For a host that joins, they continue
+// up to its own.
 func (h *Host) Peers() []string {
 	var peers []string
-	for i := range h.network.hosts {
+	for i := range max(h.network.size, h.id) {
 		peers = append(peers, address(i+1).String())
 	}
 	return peers
@@ -97,7 +102,7 @@ func (h *Host) Peers() []string {
 // address returns an IP address, because other code would ask the real DNS about a name.
 func address(id int) netip.AddrPort {
 	const port = 7000
-	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 1, 0, byte(id)}), port)
+	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 1, byte(id >> 8), byte(id)}), port)
 }
 
 // CPU returns [Hardware.CPU].

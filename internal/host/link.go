@@ -2,7 +2,6 @@ package host
 
 import (
 	"math/rand/v2"
-	"slices"
 	"sync/atomic"
 
 	"raftlab/internal/metric"
@@ -26,10 +25,15 @@ type linkState struct {
 	shaper *shaper.Shaper
 }
 
-func newLink() *link {
-	l := new(link)
-	l.setFaults(transport.Faults{})
-	return l
+// linkTo returns the link to the host with the given ID, which need not have booted.
+func (h *Host) linkTo(peer int) *link {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.links[peer] == nil {
+		h.links[peer] = new(link)
+		h.links[peer].setFaults(h.faults)
+	}
+	return h.links[peer]
 }
 
 func (l *link) setFaults(f transport.Faults) {
@@ -46,23 +50,31 @@ func (l *link) shaper() *shaper.Shaper { return l.state.Load().shaper }
 
 func (l *link) isPartitioned() bool { return l.faults().Partition }
 
-// SetFaults replaces the faults on the links to the hosts with the given IDs, or on all links if there are none. The
-// faults must be valid. A host knows nothing of messages, so Drop has no effect.
+// SetFaults replaces the faults on the links to the hosts with the given IDs. Without any, it replaces those on all
+// links, including the links to hosts that join later. The faults must be valid. A host knows nothing of messages, so
+// Drop has no effect.
 func (h *Host) SetFaults(peers []uint64, faults transport.Faults) {
-	for i, l := range h.links {
-		if len(peers) == 0 || slices.Contains(peers, uint64(i+1)) {
-			l.setFaults(faults)
-		}
+	for _, id := range peers {
+		h.linkTo(int(id)).setFaults(faults)
+	}
+	if len(peers) > 0 {
+		return
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.faults = faults
+	for _, l := range h.links {
+		l.setFaults(faults)
 	}
 }
 
-// LinkCounters is like [Host.Counters] for the links to the other hosts, by their IDs.
+// LinkCounters is like [Host.Counters] for the links to the other hosts, by their IDs. It may omit an unused link.
 func (h *Host) LinkCounters() map[uint64]map[string]uint64 {
+	h.mu.Lock()
+	defer h.mu.Unlock()
 	counters := map[uint64]map[string]uint64{}
-	for i, l := range h.links {
-		if i+1 != h.id {
-			counters[uint64(i+1)] = l.counters()
-		}
+	for id, l := range h.links {
+		counters[uint64(id)] = l.counters()
 	}
 	return counters
 }

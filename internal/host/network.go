@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"slices"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -22,27 +22,47 @@ const (
 	maxBytesInFlight = 64 << 20
 )
 
-// Network connects a fixed number of hosts. It is safe for concurrent use.
+// Network connects hosts. It is safe for concurrent use.
 type Network struct {
 	wire  wire
-	hosts []atomic.Pointer[Host] // the latest of each ID, or nil before its first boot
+	size  int // the number of initial hosts
 	dials atomic.Uint32
+
+	mu    sync.Mutex
+	hosts map[int]*Host // the latest of each ID that has booted
 }
 
-// NewNetwork returns a network for the hosts with the IDs 1 to size, which is at most 255. In virtual time, their
-// bytes cross virtual. In real time, that must be nil.
+// NewNetwork returns a network whose initial hosts have the IDs 1 to size. In virtual time, their bytes cross
+// virtual. In real time, that must be nil.
 func NewNetwork(size int, virtual *simnet.Network) *Network {
-	n := &Network{wire: loopback{}, hosts: make([]atomic.Pointer[Host], size)}
+	n := &Network{wire: loopback{}, size: size, hosts: map[int]*Host{}}
 	if virtual != nil {
 		n.wire = &virtualWire{network: virtual}
 	}
 	return n
 }
 
-// Dial connects to one of [Host.Peers], which takes a round trip. It waits while the two hosts are partitioned, and
+// host returns the latest host with the given ID, or nil if none has booted.
+func (n *Network) host(id int) *Host {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.hosts[id]
+}
+
+// idAt returns the ID of the initial or joined host that has an address, or 0 if there is none.
+func (n *Network) idAt(addr string) int {
+	for id := 1; id <= n.size || n.host(id) != nil; id++ {
+		if address(id).String() == addr {
+			return id
+		}
+	}
+	return 0
+}
+
+// Dial connects to another host, which takes a round trip. It waits while the two hosts are partitioned, and
 // fails with ECONNREFUSED if the peer has been killed or has closed its listener.
 func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
-	id := slices.Index(h.Peers(), addr) + 1
+	id := h.network.idAt(addr)
 	if id == 0 {
 		return nil, fmt.Errorf("dial %s: this host can reach only its peers, %v", addr, h.Peers())
 	}
@@ -57,7 +77,7 @@ func (h *Host) dial(ctx context.Context, id int) (net.Conn, error) {
 	if err := h.shakeHands(ctx, id); err != nil {
 		return nil, err
 	}
-	peer := h.network.hosts[id-1].Load()
+	peer := h.network.host(id)
 	if peer == nil || peer.listener.isClosed() {
 		return nil, syscall.ECONNREFUSED
 	}
@@ -80,10 +100,10 @@ func (h *Host) dial(ctx context.Context, id int) (net.Conn, error) {
 // shakeHands waits for as long as it takes to hear from the host with the given ID.
 func (h *Host) shakeHands(ctx context.Context, id int) error {
 	for h.alive.Err() == nil {
-		there := h.links[id-1].faults()
+		there := h.linkTo(id).faults()
 		back := there
-		if peer := h.network.hosts[id-1].Load(); peer != nil {
-			back = peer.links[h.id-1].faults()
+		if peer := h.network.host(id); peer != nil {
+			back = peer.linkTo(h.id).faults()
 		}
 		if !there.Partition && !back.Partition {
 			return timer.Sleep(ctx, there.Delay+back.Delay)
@@ -98,7 +118,7 @@ func (h *Host) shakeHands(ctx context.Context, id int) error {
 // adopt makes a socket the host's end of a connection to the given peer. The caller must close the result even if
 // the host is not alive.
 func (h *Host) adopt(socket net.Conn, peer int, local, remote netip.AddrPort) (c *conn, isAlive bool) {
-	l := h.links[peer-1]
+	l := h.linkTo(peer)
 	route := shaper.Route{
 		NIC: h.nic, Link: l.shaper, IsPartitioned: l.isPartitioned, MaxInFlight: maxBytesInFlight, Process: h.alive,
 	}

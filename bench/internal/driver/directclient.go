@@ -66,10 +66,10 @@ func wasNotExecuted(err error) bool {
 func (c *directClient) call(
 	ctx context.Context, execute func(*hostedNode) response, mayRepeat func(error) bool,
 ) response {
-	size := int64(len(c.nodes.latest))
+	size := int64(c.nodes.initial) // those that join never lead
 	for attempt := int64(1); ; attempt++ {
 		i := c.leader.Load()
-		r := c.nodes.latest[i].Load().request(ctx, execute)
+		r := c.nodes.list()[i].request(ctx, execute)
 		c.cpu.Wake()
 		if r.err == nil {
 			return r

@@ -3,6 +3,7 @@ package driver
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -25,11 +26,7 @@ const statusTimeout = 10 * time.Second
 type hostedBackend struct{ system *target.System }
 
 func (b hostedBackend) Start(ctx context.Context, cfg StartConfig) (*Servers, error) {
-	nodes := &hostedNodes{
-		start:    b.system.StartNode,
-		settings: cfg.Settings,
-		latest:   make([]atomic.Pointer[hostedNode], cfg.Cluster.Nodes),
-	}
+	nodes := &hostedNodes{start: b.system.StartNode, settings: cfg.Settings, initial: cfg.Cluster.Nodes}
 	cfg.Cluster.StartHosted = nodes.startNode
 	c, err := cluster.Start(ctx, cfg.Cluster)
 	if err != nil {
@@ -40,8 +37,13 @@ func (b hostedBackend) Start(ctx context.Context, cfg StartConfig) (*Servers, er
 	}
 
 	s := &Servers{Cluster: c, Observe: nodes.observe, Direct: newDirectClient(nodes, cfg.Cluster.Meter.NewCPU(0))}
-	if _, canHash := nodes.latest[0].Load().node.(target.Hasher); canHash {
+	first := nodes.latest(1).node
+	if _, canHash := first.(target.Hasher); canHash {
 		s.State = nodes.state
+	}
+	if _, canJoin := first.(target.Joiner); cfg.HasJoins && !canJoin {
+		return s, target.Permanent(fmt.Errorf("the event join requires the method AddLearner, which the nodes of "+
+			"target=%s lack; implement target.Joiner, or use the event reconnect", b.system.Name))
 	}
 	return s, nil
 }
@@ -63,13 +65,41 @@ func (b hostedBackend) NewClient(cfg ClientConfig) (Client, error) {
 type hostedNodes struct {
 	start    func(*target.Host) (target.Node, error)
 	settings any
-	latest   []atomic.Pointer[hostedNode] // by ID minus 1, whether or not they are still running
+	initial  int // the number of nodes that form the cluster
+
+	mu  sync.Mutex                    // orders the changes of all
+	all atomic.Pointer[[]*hostedNode] // the latest of each ID minus 1, or nil; every request reads it
+}
+
+// latest returns the latest run of a node, whether or not it is still running, or nil before its first start.
+func (ns *hostedNodes) latest(id int) *hostedNode {
+	if all := ns.list(); id <= len(all) {
+		return all[id-1]
+	}
+	return nil
+}
+
+func (ns *hostedNodes) list() []*hostedNode {
+	if all := ns.all.Load(); all != nil {
+		return *all
+	}
+	return nil
+}
+
+// add replaces the previous run of a node, if there was one.
+func (ns *hostedNodes) add(n *hostedNode) {
+	ns.mu.Lock()
+	defer ns.mu.Unlock()
+	all := make([]*hostedNode, max(len(ns.list()), n.host.ID()))
+	copy(all, ns.list())
+	all[n.host.ID()-1] = n
+	ns.all.Store(&all)
 }
 
 // running yields the nodes that have started, and have not been killed.
 func (ns *hostedNodes) running(yield func(*hostedNode) bool) {
-	for i := range ns.latest {
-		if n := ns.latest[i].Load(); n != nil && n.host.IsAlive() && !yield(n) {
+	for _, n := range ns.list() {
+		if n != nil && n.host.IsAlive() && !yield(n) {
 			return
 		}
 	}
@@ -78,10 +108,10 @@ func (ns *hostedNodes) running(yield func(*hostedNode) bool) {
 // startNode implements cluster.Config.StartHosted.
 func (ns *hostedNodes) startNode(h *host.Host, dir string) (cluster.Hosted, error) {
 	machine := &target.Host{
-		ID: h.ID(), Peers: h.Peers(), Settings: ns.settings, Listener: h.Listener(), Dial: h.Dial, Sync: h.Sync, Dir: dir,
+		ID: h.ID(), Peers: h.Peers(), Joins: h.Joins(), Settings: ns.settings,
+		Listener: h.Listener(), Dial: h.Dial, Sync: h.Sync, Dir: dir,
 	}
-	slot := &ns.latest[h.ID()-1]
-	if previous := slot.Load(); previous != nil {
+	if previous := ns.latest(h.ID()); previous != nil {
 		machine.Saved = previous.saved
 	}
 	node, err := ns.start(machine)
@@ -92,14 +122,14 @@ func (ns *hostedNodes) startNode(h *host.Host, dir string) (cluster.Hosted, erro
 		return nil, errors.New("System.StartNode returned neither a node nor an error")
 	}
 	n := &hostedNode{nodes: ns, host: h, node: node, saved: machine.Saved}
-	slot.Store(n)
+	ns.add(n)
 	h.Go(n.watch)
 	return n, nil
 }
 
 // observe is an [ObserveFunc].
 func (ns *hostedNodes) observe(ctx context.Context, member *cluster.Node) (*Observation, error) {
-	n := ns.latest[member.ID-1].Load()
+	n := ns.latest(int(member.ID))
 	if member.Exited() { // n may be its next run
 		return nil, host.ErrRefused
 	}
@@ -117,7 +147,7 @@ func (ns *hostedNodes) state(ctx context.Context, member *cluster.Node, withHash
 		}
 		return cluster.State{Applied: o.Applied}, nil
 	}
-	n := ns.latest[member.ID-1].Load()
+	n := ns.latest(int(member.ID))
 	return host.Run(ctx, n.host, n.hash)
 }
 
@@ -217,6 +247,14 @@ func (n *hostedNode) hash() (cluster.State, error) {
 	}
 	applied, hash := hasher.Hash()
 	return cluster.State{Applied: applied, Hash: hash}, nil
+}
+
+func (n *hostedNode) AddLearner(ctx context.Context, id uint64, addr string) error {
+	joiner, ok := n.node.(target.Joiner)
+	if !ok {
+		return fmt.Errorf("the leader has no method AddLearner: %w", cluster.ErrUnsupported)
+	}
+	return joiner.AddLearner(ctx, int(id), addr)
 }
 
 func (n *hostedNode) Stop() { n.node.Stop() }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -83,7 +84,88 @@ func TestHostedNodesHaveTheirHardware(t *testing.T) {
 		restarted, err := s.State(t.Context(), c.Node(3), true)
 		require.NoError(t, err)
 		assert.Equal(t, leader, restarted)
+		assert.ErrorIs(t, c.TransferLeadership(t.Context(), 3), cluster.ErrUnsupported)
+	})
+}
+
+// The node that joins gets the log over a link with the usual bandwidth, and stays a learner when it restarts.
+func TestHostedNodeJoins(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		system := toystore.System()
+		start := system.StartNode
+		system.StartNode = func(h *target.Host) (target.Node, error) {
+			assert.Equal(t, h.ID == 4, h.Joins, "node %d", h.ID)
+			assert.Len(t, h.Peers, max(3, h.ID), "node %d", h.ID)
+			return start(h)
+		}
+		s, err := startHosted(t, system, cluster.Config{Node: node.Config{LinkBandwidth: 1e6}})
+		require.NoError(t, err)
+		c := s.Cluster
+		appliedAfter := func(wait time.Duration) uint64 {
+			time.Sleep(wait)
+			o, err := s.Observe(t.Context(), c.Node(4))
+			require.NoError(t, err)
+			return o.Applied
+		}
+		require.NoError(t, s.Direct.Put(t.Context(), nil, make([]byte, 1e6)))
 		_, err = c.AddLearner(t.Context())
+		require.NoError(t, err)
+		assert.Zero(t, appliedAfter(950*time.Millisecond))
+		assert.EqualValues(t, 1, appliedAfter(100*time.Millisecond))
+
+		for _, id := range []uint64{1, 4} {
+			require.NoError(t, c.Node(id).Kill())
+			_, err = c.Restart(t.Context(), id)
+			require.NoError(t, err)
+		}
+		require.NoError(t, s.Direct.Put(t.Context(), nil, nil))
+		assert.EqualValues(t, 2, appliedAfter(100*time.Millisecond))
+	})
+}
+
+// scriptedJoiner treats a request to add a node like a put.
+type scriptedJoiner struct{ target.Node }
+
+func (n scriptedJoiner) AddLearner(ctx context.Context, _ int, _ string) error {
+	return n.Put(ctx, nil, nil)
+}
+
+func TestJoinOutlastsErrorsAndADeposedLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		busy := errors.New("busy")
+		sc := script{failures: []error{busy}}
+		s, err := startHosted(t, target.System{Name: "joiner", StartNode: func(h *target.Host) (target.Node, error) {
+			if h.ID == 1 {
+				return scriptedJoiner{cutOffLeader{scriptedNode{script: &sc, id: 1}}}, nil
+			}
+			return scriptedJoiner{scriptedNode{script: &sc, id: h.ID}}, nil
+		}}, cluster.Config{})
+		require.NoError(t, err)
+		time.AfterFunc(time.Second, func() {
+			sc.term.Store(2)
+			sc.leader.Store(3)
+		})
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		_, err = s.Cluster.AddLearner(ctx)
+		require.NoError(t, err)
+		assert.Equal(t, []int{3, 3}, sc.requests)
+
+		sc.failures = slices.Repeat([]error{busy}, 1e4)
+		ctx, cancel = context.WithTimeout(t.Context(), 1005*time.Millisecond)
+		defer cancel()
+		_, err = s.Cluster.AddLearner(ctx)
+		assert.EqualError(t, err, "add node 5: busy")
+	})
+}
+
+func TestJoinWithoutAJoinerFailsAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var sc script
+		sc.leader.Store(1)
+		s, err := startHosted(t, sc.system(nil), cluster.Config{})
+		require.NoError(t, err)
+		_, err = s.Cluster.AddLearner(t.Context())
 		assert.ErrorIs(t, err, cluster.ErrUnsupported)
 	})
 }

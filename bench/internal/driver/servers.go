@@ -19,6 +19,8 @@ type StartConfig struct {
 	Cluster cluster.Config
 	// Settings holds the variant's values of Driver.Settings.
 	Settings any
+	// HasJoins reports that nodes are going to join. The start fails if it shows that they cannot.
+	HasJoins bool
 	// Pods runs the servers in the kubernetes topology, and is nil in the others.
 	Pods *kube.Pods
 }

@@ -68,13 +68,12 @@ func TestHostedTargetHasHardwareAndEvents(t *testing.T) {
 func TestWhatAHostedTargetRejects(t *testing.T) {
 	registerHosted(t)
 	const (
-		events     = ": its events are kill, restart, partition, slow, stall-disk and reconnect"
+		events     = ": its events are kill, restart, partition, slow, stall-disk, join and reconnect"
 		topologies = "topology=simulated or topology=in-process"
 		elsewhere  = " with topology=multi-process; use " + topologies
 	)
 	for _, tt := range []struct{ target, fixed, want string }{
-		{"library", "events: join at 1ms", `does not support the event "join at 1ms"` + events},
-		{"library", "events: transfer-leadership at 1ms", events},
+		{"library", "events: transfer-leadership at 1ms", `support the event "transfer-leadership at 1ms"` + events},
 		{"library", "events: pause 2 at 1ms for 1ms", events},
 		{"library", "topology: multi-process", "topology=multi-process: it runs only with " + topologies},
 		{"library", "tls: on", "does not support tls=on"},
@@ -93,7 +92,8 @@ func TestWhatAHostedTargetRejects(t *testing.T) {
 		{"both", "link-delay: 1ms", "does not support link-delay=1ms" + elsewhere},
 		{"both", "client-delay@2: 1ms", "does not support client-delay@2=1ms" + elsewhere},
 		{"both", "events: kill 2 at 1ms", elsewhere},
-		{"both", "link-delay: 1ms, events: join at 1ms", events}, // no topology would do
+		{"both", "events: join at 1ms", elsewhere},
+		{"both", "link-delay: 1ms, events: transfer-leadership at 1ms", events}, // no topology would do
 	} {
 		_, err := expandValues("target: " + tt.target + ", " + tt.fixed)
 		assert.ErrorContains(t, err, tt.want, tt.fixed)

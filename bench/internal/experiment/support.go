@@ -146,8 +146,8 @@ func (e *Experiment) unsupportedRequest(c candidate, supports driver.Support) (r
 // supportsAction reports whether a trial can inject an event into a target.
 func supportsAction(supports driver.Support, a eventscript.Action) bool {
 	switch {
-	case a.AddsNode(), a.MovesLeadership():
-		return supports.Events && supports.Membership
+	case a.MovesLeadership():
+		return supports.Events && supports.Transfers
 	case a.SuspendsProcess():
 		return supports.Events && supports.Suspension
 	}

@@ -327,6 +327,33 @@ func TestFollowerThatMissedNothingWasNotBehind(t *testing.T) {
 	}
 }
 
+// The store has 16 values of 16 KiB, and the load adds 10 of them to the log in a second.
+func TestHostedNodeJoinsAtTheSpeedOfItsLink(t *testing.T) {
+	useHostedTargets(t)
+	const settings = "target: toy, events: join at 1ms, value-size: 16KiB, rate: 10, link-bandwidth: 4MB/s, "
+	for _, topology := range testutil.FewIfShort(t, []string{"simulated", "in-process"}) {
+		source := hostedExperiment(settings+topologySettings(topology), "")
+		run, _, err := tryExecute(t, source, func(o *options) { o.Verify = true })
+		require.NoError(t, err, topology)
+		trial := run.Trials[0]
+		require.Equal(t, results.OutcomeOK, trial.Outcome, "%s: %s", topology, trial.Problem)
+		require.NotNil(t, trial.Join, topology)
+		assert.EqualValues(t, 16, trial.Join.Keys, topology)
+		transfer := 16 * 16384 / 4e6
+		assert.Greater(t, trial.CatchUpS, transfer, topology)
+		if topology == "simulated" {
+			assert.Less(t, trial.CatchUpS, 1.5*transfer)
+		}
+	}
+}
+
+func TestJoinRequiresAJoiner(t *testing.T) {
+	useHostedTargets(t)
+	trial, _ := measureBug(t, "simulated", "no-hash", ", events: join at 1ms")
+	assert.Equal(t, results.OutcomeFailed, trial.Outcome)
+	assert.Contains(t, trial.Problem, "the event join requires the method AddLearner, which the nodes of target=buggy lack")
+}
+
 // The backlog of an overloaded open loop is written after the window.
 func TestWritesPerFsyncOfHostedNodesCoverOnlyTheWindow(t *testing.T) {
 	useHostedTargets(t)

@@ -235,9 +235,9 @@ func (inj *Injector) addCatchUps(r *results.EventResult, wasInterrupted bool) (d
 			r.CatchUpUsage = c.used
 		}
 		timeCensored = timeCensored || !result.UnderLoad
-		if c.lacksAllKeys && result.Keys > 0 {
+		if keys := cmp.Or(result.Keys, inj.loadedKeys); c.lacksAllKeys && keys > 0 {
 			// The load has written all keys, and the size of a value depends only on its key.
-			join := &results.Join{Keys: result.Keys, ValueBytes: result.Keys * uint64(inj.valueSize), Seconds: seconds}
+			join := &results.Join{Keys: keys, ValueBytes: keys * uint64(inj.valueSize), Seconds: seconds}
 			if r.Join == nil || join.KeysPerS() < r.Join.KeysPerS() {
 				r.Join = join
 			}

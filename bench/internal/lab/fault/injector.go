@@ -33,6 +33,7 @@ type Injector struct {
 	followers   *lag.Monitor
 	meter       Meter  // may be nil
 	valueSize   int    // the mean, in bytes
+	loadedKeys  uint64 // stands in for the number of keys if the nodes do not count them
 	lastVoter   uint64 // nodes with higher IDs are learners
 	windowStart time.Time
 	// window limits the start of a step.
@@ -79,6 +80,9 @@ func Start(
 		steps:       newSteps(s.Events, bed.CutOff),
 		finished:    make(chan task),
 		done:        make(chan struct{}),
+	}
+	if s.Preload.IsNeeded && !bed.IsInstrumented {
+		inj.loadedKeys = uint64(s.Load.Keys)
 	}
 	inj.links = inj.faultyLinks() // those of Prepare
 	for _, step := range inj.steps {

@@ -38,9 +38,12 @@ func System() target.System {
 type entry struct{ Key, Value []byte }
 
 // disk is what survives a restart.
-type disk struct{ log []entry }
+type disk struct {
+	log      []entry
+	learners []string // their addresses, on the leader
+}
 
-// Node implements target.Node and target.Hasher.
+// Node implements target.Node, target.Hasher and target.Joiner.
 type Node struct {
 	host     *target.Host
 	settings *Settings
@@ -48,12 +51,12 @@ type Node struct {
 	cancel   context.CancelFunc
 	workers  sync.WaitGroup
 	puts     chan put
-	acks     chan int                 // the length of a follower's log, once it has all of the leader's
-	grown    map[string]chan struct{} // signals to the sender of each follower that the log has grown
+	acks     chan int // the length of a voter's log, once it has all of the leader's
 
-	mu   sync.Mutex
-	disk *disk
-	data map[string][]byte
+	mu    sync.Mutex
+	disk  *disk
+	data  map[string][]byte
+	grown map[string]chan struct{} // signals to the sender of each follower that the log has grown
 }
 
 type put struct {
@@ -78,18 +81,34 @@ func Start(h *target.Host, s *Settings) *Node {
 	}
 
 	n.puts, n.acks, n.grown = make(chan put, 1<<12), make(chan int), map[string]chan struct{}{}
-	for _, peer := range slices.Delete(slices.Clone(h.Peers), h.ID-1, h.ID) {
-		grown := make(chan struct{}, 1)
-		n.grown[peer] = grown
-		n.workers.Go(func() {
-			for n.ctx.Err() == nil {
-				_ = n.replicate(peer, grown) // the follower is down
-				time.Sleep(10 * time.Millisecond)
-			}
-		})
+	for _, peer := range slices.Concat(slices.Delete(slices.Clone(h.Peers), h.ID-1, h.ID), n.disk.learners) {
+		n.startSender(peer)
 	}
 	n.workers.Go(n.lead)
 	return n
+}
+
+// startSender replicates the log to a follower until the node stops.
+func (n *Node) startSender(peer string) {
+	grown := make(chan struct{}, 1)
+	n.grown[peer] = grown
+	n.workers.Go(func() {
+		for n.ctx.Err() == nil {
+			_ = n.replicate(peer, grown) // the follower is down
+			time.Sleep(10 * time.Millisecond)
+		}
+	})
+}
+
+// AddLearner implements target.Joiner.
+func (n *Node) AddLearner(_ context.Context, _ int, addr string) error {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.grown[addr] == nil && n.ctx.Err() == nil {
+		n.disk.learners = append(n.disk.learners, addr)
+		n.startSender(addr)
+	}
+	return n.ctx.Err()
 }
 
 // lead commits one batch after another.
@@ -107,12 +126,14 @@ func (n *Node) lead() {
 			}
 		}
 		length := n.store(entries)
+		n.mu.Lock()
 		for _, grown := range n.grown {
 			select {
 			case grown <- struct{}{}:
 			default:
 			}
 		}
+		n.mu.Unlock()
 		for missing := len(n.host.Peers) / 2; missing > 0; {
 			select {
 			case ack := <-n.acks:
@@ -142,7 +163,11 @@ func (n *Node) replicate(peer string, grown <-chan struct{}) error {
 		if err := decoder.Decode(&length); err != nil {
 			return err
 		}
-		for acks := n.acks; len(n.entriesFrom(length)) == 0 || acks != nil; {
+		acks := n.acks
+		if !slices.Contains(n.host.Peers, peer) { // a learner has no vote
+			acks = nil
+		}
+		for len(n.entriesFrom(length)) == 0 || acks != nil {
 			select {
 			case acks <- length:
 				acks = nil
@@ -240,6 +265,8 @@ func (n *Node) Hash() (applied uint64, hash []byte) {
 
 // Stop implements target.Node.
 func (n *Node) Stop() {
+	n.mu.Lock() // AddLearner must not start a worker from now on
 	n.cancel()
+	n.mu.Unlock()
 	n.workers.Wait()
 }
