@@ -20,16 +20,6 @@ type Storage struct {
 	Snapshots raft.SnapshotStore
 }
 
-// transport is a tcpTransport or a grpcTransport.
-type transport interface {
-	raft.Transport
-	raft.WithPreVote // the library looks for these two at run time
-	raft.WithClose
-
-	// interrupt ends the RPCs for which a shutdown could otherwise wait forever.
-	interrupt()
-}
-
 // Node implements target.Node, target.Hasher and target.Joiner. It is safe for concurrent use.
 type Node struct {
 	raft      *raft.Raft
@@ -61,11 +51,7 @@ func Open(s *Settings, id int, peers []string, stream raft.StreamLayer, storage 
 	cfg.Logger = hclog.New(&hclog.LoggerOptions{Name: fmt.Sprint("node ", id), Level: hclog.Info})
 
 	n := &Node{logger: cfg.Logger, state: newStateMachine(), chunkSize: int(s.ChunkSize)}
-	if s.Transport == "grpc" {
-		n.transport = newGRPCTransport(s, stream)
-	} else {
-		n.transport = newTCPTransport(s, stream, cfg.Logger)
-	}
+	n.transport = newTransport(s, stream, cfg.Logger)
 	n.raft, err = raft.NewRaft(cfg, n.state, storage.Logs, storage.Stable, storage.Snapshots, n.transport)
 	if err != nil {
 		return nil, errors.Join(err, n.transport.Close())
@@ -149,9 +135,9 @@ func (n *Node) Hash() (applied uint64, hash []byte) { return n.state.hash() }
 
 // Stop implements target.Node.
 func (n *Node) Stop() {
+	// Closing the transport ends the RPCs for which the shutdown waits.
 	shutdown := n.raft.Shutdown()
-	n.transport.interrupt()
-	if err := shutdown.Error(); err != nil { // this also closes the transport
+	if err := errors.Join(n.transport.Close(), shutdown.Error()); err != nil {
 		n.logger.Error("failed to shut down", "error", err)
 	}
 }

@@ -49,15 +49,11 @@ func newGRPCTransport(s *Settings, stream raft.StreamLayer) *grpcTransport {
 	return t
 }
 
-func (t *grpcTransport) interrupt() {
-	_ = t.manager.Close() // it fails only for a connection that is closed already
-	t.server.Stop()       // a follower may be waiting for the rest of a snapshot
-	t.serving.Wait()
-}
-
 // Close implements raft.WithClose.
 func (t *grpcTransport) Close() error {
-	t.interrupt()
-	t.DisconnectAll() // an RPC after the first interrupt opens a new connection
-	return nil
+	err := t.manager.Close()
+	t.DisconnectAll() // an RPC after an earlier Close has opened a new connection
+	t.server.Stop()
+	t.serving.Wait()
+	return err
 }
