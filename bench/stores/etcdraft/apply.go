@@ -20,18 +20,28 @@ func (n *node) apply(u update) error {
 		if err := n.restore(u.snapshot); err != nil {
 			return err
 		}
+		n.connectToLearners()
 	}
 	for _, entry := range u.entries {
-		if data := entry.GetData(); len(data) > 0 { // a new leader appends an empty entry
+		n.appliedTerm = entry.GetTerm()
+		switch data := entry.GetData(); {
+		case entry.GetType() == raftpb.EntryConfChange:
+			if err := n.applyConfChange(entry); err != nil {
+				return err
+			}
+		case len(data) > 0: // a new leader appends an empty entry
 			id := requestID(data)
 			n.state.apply(data[len(id):])
 			n.complete(id, nil)
 		}
-		n.appliedTerm = entry.GetTerm()
 		n.updateStatus(func(s *target.Status) { s.Applied = entry.GetIndex() })
 	}
 	n.releaseReads(u.reads)
-	return n.snapshotIfDue()
+
+	if applied := n.Status().Applied; applied-n.snapshotIndex >= uint64(n.settings.SnapshotCount) {
+		return n.takeSnapshot(applied)
+	}
+	return nil
 }
 
 // releaseReads completes the confirmed reads whose index has been applied, and keeps the others.

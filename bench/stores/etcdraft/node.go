@@ -22,8 +22,8 @@ var (
 	errStopped   = errors.New("this node has stopped")
 )
 
-// node implements target.Node and target.Hasher. This file has the side of the clients, and loop.go that
-// of the library.
+// node implements target.Node, target.Hasher and target.Joiner. This file has the side of the clients, and
+// loop.go that of the library.
 type node struct {
 	host      *target.Host
 	settings  *Settings
@@ -39,6 +39,7 @@ type node struct {
 	hardState *raftpb.HardState // the latest one; only the goroutine that calls save uses it
 
 	// Only the goroutine that calls apply uses these.
+	members       *raftpb.ConfState
 	snapshotIndex uint64
 	appliedTerm   uint64           // of the last entry applied
 	reads         []raft.ReadState // confirmed by a quorum, but ahead of the state machine
@@ -49,8 +50,11 @@ type node struct {
 	waiting map[requestID]chan<- error
 }
 
-// The lab looks for Hash at run time.
-var _ target.Hasher = (*node)(nil)
+// The lab looks for Hash and AddLearner at run time.
+var (
+	_ target.Hasher = (*node)(nil)
+	_ target.Joiner = (*node)(nil)
+)
 
 // requestID ties a committed entry or a confirmed read to its request. It is random, so that it differs
 // between nodes and restarts.
@@ -80,6 +84,7 @@ func startNode(h *target.Host) (target.Node, error) {
 		n.raft.Stop()
 		return nil, err
 	}
+	n.connectToLearners()
 
 	ctx, cancel := context.WithCancel(context.Background())
 	n.stop = cancel

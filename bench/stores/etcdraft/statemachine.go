@@ -20,11 +20,15 @@ type stateMachine struct {
 type contents struct {
 	Puts uint64            // the number applied
 	Data map[string][]byte // its values are never modified
+
+	Learners map[uint64]string // the address of each node that has joined, by its ID
 }
 
-func newStateMachine() *stateMachine {
-	return &stateMachine{contents: contents{Data: map[string][]byte{}}}
+func newContents() contents {
+	return contents{Data: map[string][]byte{}, Learners: map[uint64]string{}}
 }
+
+func newStateMachine() *stateMachine { return &stateMachine{contents: newContents()} }
 
 // encodePut returns a copy of prefix, followed by the command for a put: the length of the key as a
 // varint, the key, and the value.
@@ -47,6 +51,18 @@ func (m *stateMachine) get(key []byte) (value []byte, found bool) {
 	defer m.mu.RUnlock()
 	value, found = m.contents.Data[string(key)]
 	return value, found
+}
+
+func (m *stateMachine) addLearner(id uint64, addr string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.contents.Learners[id] = addr
+}
+
+func (m *stateMachine) learners() map[uint64]string {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return maps.Clone(m.contents.Learners)
 }
 
 // hash returns the number of puts applied, and a hash of their result.
@@ -72,7 +88,7 @@ func (m *stateMachine) encode() ([]byte, error) {
 
 // decode replaces the contents with a snapshot.
 func (m *stateMachine) decode(snapshot []byte) error {
-	c := contents{Data: map[string][]byte{}}
+	c := newContents()
 	if err := gob.NewDecoder(bytes.NewReader(snapshot)).Decode(&c); err != nil {
 		return err
 	}

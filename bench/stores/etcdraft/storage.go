@@ -42,30 +42,33 @@ func (n *node) openStorage() error {
 	commit := max(stored.GetCommit(), snapshot.GetMetadata().GetIndex())
 	n.hardState = &raftpb.HardState{Term: new(stored.GetTerm()), Vote: new(stored.GetVote()), Commit: &commit}
 	n.updateStatus(func(s *target.Status) { s.Term = stored.GetTerm() })
+	if raft.IsEmptySnap(snapshot) {
+		return nil
+	}
 	return errors.Join(n.storage.SetHardState(n.hardState), n.restore(snapshot))
 }
 
-// newStorage returns a storage whose snapshot lists the members, as RawNode.Bootstrap recommends.
+// newStorage returns a storage whose snapshot lists the voters, as RawNode.Bootstrap recommends. A node that
+// joins starts without a snapshot, and waits for the leader's.
 func (n *node) newStorage() (*raft.MemoryStorage, error) {
+	storage := raft.NewMemoryStorage()
+	if n.host.Joins {
+		return storage, nil
+	}
 	data, err := n.state.encode()
 	if err != nil {
 		return nil, err
 	}
-	index, term := new(uint64(bootstrapIndex)), new(uint64(bootstrapTerm))
-	metadata := &raftpb.SnapshotMetadata{Index: index, Term: term, ConfState: n.members()}
-	storage := raft.NewMemoryStorage()
-	return storage, errors.Join(
-		storage.ApplySnapshot(&raftpb.Snapshot{Metadata: metadata, Data: data}),
-		storage.SetHardState(&raftpb.HardState{Commit: index, Term: term}),
-	)
-}
-
-func (n *node) members() *raftpb.ConfState {
 	members := new(raftpb.ConfState)
 	for i := range n.host.Peers {
 		members.Voters = append(members.Voters, uint64(i)+1)
 	}
-	return members
+	index, term := new(uint64(bootstrapIndex)), new(uint64(bootstrapTerm))
+	metadata := &raftpb.SnapshotMetadata{Index: index, Term: term, ConfState: members}
+	return storage, errors.Join(
+		storage.ApplySnapshot(&raftpb.Snapshot{Metadata: metadata, Data: data}),
+		storage.SetHardState(&raftpb.HardState{Commit: index, Term: term}),
+	)
 }
 
 // write is what a Ready adds to the storage. Any part of it may be empty.
@@ -111,24 +114,21 @@ func (n *node) restore(snapshot *raftpb.Snapshot) error {
 	if err := n.state.decode(snapshot.GetData()); err != nil {
 		return err
 	}
+	n.members = snapshot.GetMetadata().GetConfState()
 	n.snapshotIndex = snapshot.GetMetadata().GetIndex()
 	n.updateStatus(func(s *target.Status) { s.Applied = n.snapshotIndex })
 	return nil
 }
 
-// snapshotIfDue saves a snapshot and compacts the log. As in raftexample, no entry is applied
-// meanwhile, and the compaction disregards what the followers still need.
-func (n *node) snapshotIfDue() error {
-	applied := n.Status().Applied
-	if applied-n.snapshotIndex < uint64(n.settings.SnapshotCount) {
-		return nil
-	}
+// takeSnapshot saves the state machine, which is at the given index, and compacts the log. As in raftexample,
+// no entry is applied meanwhile, and the compaction disregards what the followers still need.
+func (n *node) takeSnapshot(applied uint64) error {
 	data, err := n.state.encode()
 	if err != nil {
 		return err
 	}
 	n.host.Sync(len(data))
-	_, err = n.storage.CreateSnapshot(applied, n.members(), data)
+	_, err = n.storage.CreateSnapshot(applied, n.members, data)
 	if err != nil && !errors.Is(err, raft.ErrSnapOutOfDate) { // the leader's may have overtaken it
 		return err
 	}
