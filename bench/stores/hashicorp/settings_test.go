@@ -1,4 +1,4 @@
-package main
+package hashicorp
 
 import (
 	"fmt"
@@ -10,15 +10,14 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/stores/hashicorp"
 	"raftlab/kv/setting"
 )
 
-func TestHashicorpHasTheDefaultsOfItsLibrary(t *testing.T) {
+func TestDefaultsAreThoseOfTheLibrary(t *testing.T) {
 	library := reflect.ValueOf(*raft.DefaultConfig())
-	for _, s := range setting.List(hashicorp.System().Settings) {
+	for _, s := range setting.List(System().Settings) {
 		if field, ok := strings.CutPrefix(s.Source, "raft.Config."); ok && !s.AllowsAuto {
-			want, _ := setting.Lookup(new(hashicorp.Settings), s.Name)
+			want, _ := setting.Lookup(new(Settings), s.Name)
 			require.NoError(t, want.Set(fmt.Sprint(library.FieldByName(field))))
 			assert.Equal(t, want.String(), s.String(), s.Name)
 		}
