@@ -116,8 +116,8 @@ func (r *remoteNode) detectCrashes(ctx context.Context) {
 func (r *remoteNode) refusesConnections(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, r.handshakeTimeout())
 	defer cancel()
-	// The probe carries no bytes that the emulated link could delay or hold back.
-	if r.link.waitWhilePartitioned(ctx) != nil || timer.Sleep(ctx, 2*r.link.faults().Delay) != nil {
+	// The probe carries no bytes that the emulated link could delay.
+	if timer.Sleep(ctx, 2*r.link.faults().Delay) != nil {
 		return false
 	}
 	for _, address := range slices.Compact([]string{r.Address, cmp.Or(r.handshakes.address(r.ID), r.Address)}) {

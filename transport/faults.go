@@ -15,8 +15,8 @@ import (
 // With a Delay, each connection also has the congestion window of TCP: slow start, the restart after an
 // idle period, and CUBIC. Loss and TCPBuffer act on that.
 //
-// Drop and Partition discard whole Raft messages before they are queued, without telling Raft. They
-// test how Raft recovers. Unlike Loss, they do not slow TCP down.
+// Drop discards whole Raft messages before they are queued, without telling Raft. It tests how Raft
+// recovers. Unlike Loss, it does not slow TCP down.
 type Faults struct {
 	// Delay is the one-way latency, which is half of what ping shows. It must not exceed 500 ms.
 	Delay time.Duration
@@ -34,8 +34,9 @@ type Faults struct {
 	// Drop is the probability, from 0 to 1, that a message is lost or that a snapshot transfer fails
 	// before it starts.
 	Drop float64
-	// Partition drops all Raft messages to the peer. It stalls snapshot transfers, the probes for a
-	// crash and the writes of [Transport.OverLink] until it heals. Messages from the peer still arrive.
+	// Partition holds back the bytes for the peer, and the attempts to connect to it, until it heals. As with
+	// TCP, nothing is lost unless a queue overflows or a timeout closes the connection. Messages from the
+	// peer still arrive, and are acknowledged.
 	Partition bool
 	// Seed makes the losses of Drop reproducible. Each ordered pair of nodes has its own random
 	// sequence, which restarts whenever the faults of its link are set.

@@ -1,17 +1,13 @@
 package transport
 
 import (
-	"context"
 	"math/bits"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 
-	pb "go.etcd.io/raft/v3/raftpb"
-
 	"raftlab/internal/metric"
 	"raftlab/internal/shaper"
-	"raftlab/internal/timer"
 )
 
 // link emulates the network to one peer; see package shaper. It sits below gRPC and TLS, so
@@ -33,9 +29,6 @@ type linkState struct {
 	rand   *rand.Rand // decides which messages are dropped
 }
 
-// faultPollInterval is the longest that a waiting goroutine takes to notice new faults.
-const faultPollInterval = shaper.PollInterval
-
 func newLink(from, to uint64, f Faults) *link {
 	l := new(link)
 	l.setFaults(from, to, f)
@@ -47,7 +40,7 @@ func newLink(from, to uint64, f Faults) *link {
 func (l *link) setFaults(from, to uint64, f Faults) {
 	const goldenRatio = 0x9e3779b97f4a7c15 // spreads small IDs over all bits
 	pair := from*goldenRatio + bits.RotateLeft64(to*goldenRatio, 32)
-	tcp := shaper.TCP{Loss: f.Loss, Buffer: f.TCPBuffer, Random: rand.Float64, Waits: &l.waits}
+	tcp := shaper.TCP{Partition: f.Partition, Loss: f.Loss, Buffer: f.TCPBuffer, Random: rand.Float64, Waits: &l.waits}
 	state := &linkState{
 		Faults: f,
 		Shaper: shaper.NewLink(f.Delay, f.Jitter, f.Bandwidth, &l.busy, tcp),
@@ -62,26 +55,13 @@ func (l *link) faults() Faults { return l.state.Load().Faults }
 
 func (l *link) shaper() *shaper.Shaper { return l.state.Load().Shaper }
 
-// shouldDrop decides whether a message is lost before it is queued. A partition does not drop a
-// MsgSnap, because it stalls the transfer instead.
-func (l *link) shouldDrop(m *pb.Message) bool {
+// shouldDrop decides whether a message is lost before it is queued.
+func (l *link) shouldDrop() bool {
 	s := l.state.Load()
-	if s.Drop > 0 {
-		s.randMu.Lock()
-		defer s.randMu.Unlock()
-		if s.rand.Float64() < s.Drop {
-			return true
-		}
+	if s.Drop == 0 {
+		return false
 	}
-	return s.Partition && m.GetType() != pb.MsgSnap
-}
-
-// waitWhilePartitioned blocks until the link is not partitioned or ctx is canceled.
-func (l *link) waitWhilePartitioned(ctx context.Context) error {
-	for l.state.Load().Partition {
-		if err := timer.Sleep(ctx, faultPollInterval); err != nil {
-			return err
-		}
-	}
-	return ctx.Err()
+	s.randMu.Lock()
+	defer s.randMu.Unlock()
+	return s.rand.Float64() < s.Drop
 }

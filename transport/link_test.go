@@ -56,11 +56,11 @@ func TestDropProbability(t *testing.T) {
 		lost := 0
 		outcomes := make([]byte, n)
 		for i := range n {
-			if l.shouldDrop(heartbeat(1, 2)) {
+			if l.shouldDrop() {
 				lost++
 				outcomes[i] = 1
 			}
-			require.Equal(t, outcomes[i] == 1, twin.shouldDrop(heartbeat(1, 2)), "message %d", i)
+			require.Equal(t, outcomes[i] == 1, twin.shouldDrop(), "message %d", i)
 		}
 		// The seed is fixed, so this test always has the same result.
 		assert.InDelta(t, n*f.Drop, lost, 4*math.Sqrt(n*f.Drop*(1-f.Drop)))
@@ -143,7 +143,7 @@ func TestLinkInVirtualTime(t *testing.T) {
 				healed := time.Now()
 				l.setFaults(1, 2, Faults{})
 				<-done
-				require.LessOrEqual(rt, time.Since(healed), 2*faultPollInterval)
+				require.LessOrEqual(rt, time.Since(healed), 2*shaper.PollInterval)
 			}
 			<-done
 			require.True(rt, bytes.Equal(sent.Bytes(), got.Bytes()), "the received bytes differ")
@@ -260,7 +260,7 @@ func TestUnaryPaysRoundTripPerFrame(t *testing.T) {
 	assert.GreaterOrEqual(t, time.Since(start), 9*delay)
 }
 
-// A partition is one-way. A snapshot transfer stalls until the partition heals.
+// A partition is one-way. It holds back messages and snapshots until it heals, and loses neither.
 func TestPartition(t *testing.T) {
 	a, b := startPair(t, Config{})
 	require.NoError(t, a.transport.SetFaults(nil, Faults{Partition: true}))
@@ -268,7 +268,7 @@ func TestPartition(t *testing.T) {
 	a.transport.Send([]*pb.Message{heartbeat(1, 2), defaultSnapshotMessage()})
 	b.transport.Send([]*pb.Message{heartbeat(2, 1)})
 	a.waitFor(t, "a message in the opposite direction", func() bool { return a.steps == 1 })
-	time.Sleep(3 * faultPollInterval)
+	time.Sleep(3 * shaper.PollInterval)
 	s := a.peerStats()
 	require.True(t, s.Connected, "%+v", s)
 	require.True(t, strings.HasPrefix(s.Problem, "partition"), "%+v", s)
@@ -284,10 +284,9 @@ func TestPartition(t *testing.T) {
 	})
 	require.NoError(t, a.transport.SetFaults([]uint64{2}, Faults{}))
 	a.waitFor(t, "snapshot", func() bool { return len(a.snapshotReports) == 1 && a.snapshotReports[0] && b.commits == 1 })
-	a.transport.Send([]*pb.Message{heartbeat(1, 2)})
 	b.waitFor(t, "heartbeat", func() bool { return b.steps == 1 })
 	assert.Empty(t, a.peerStats().Problem, "healed")
-	assert.EqualValues(t, 1, a.peerStats().MessagesLost.Load())
+	assert.Zero(t, a.peerStats().MessagesLost.Load())
 	// A lost snapshot is reported like any other.
 	require.NoError(t, a.transport.SetFaults(nil, Faults{Drop: 1}))
 	a.transport.Send([]*pb.Message{defaultSnapshotMessage()})
@@ -304,15 +303,36 @@ func TestFaultsSurviveAddressChange(t *testing.T) {
 	assert.True(t, (*a.transport.peers.Load())[2].link.faults().Partition)
 }
 
-// A snapshot that makes no progress during a partition fails.
+// A snapshot that cannot connect during a partition fails, and does not arrive later.
 func TestSnapshotTimesOutDuringPartition(t *testing.T) {
-	a, b := startPair(t, Config{SnapshotTimeout: 100 * time.Millisecond, Faults: Faults{Partition: true}})
-	a.snapshot = randomBytes(100_000, 1)
-	a.transport.Send([]*pb.Message{defaultSnapshotMessage()})
-	a.waitFor(t, "report", func() bool { return len(a.snapshotReports) == 1 && !a.snapshotReports[0] })
-	if text := a.peerStats().Problem; !strings.Contains(text, "no progress for 100ms") || b.commits > 0 {
-		t.Errorf("got problem %q and %d commits, want a timeout and no commit", text, b.commits)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		a, b := startMixedPairInMemory(t, Config{}, Config{})
+		require.NoError(t, a.transport.SetFaults(nil, Faults{Partition: true}))
+		a.snapshot = randomBytes(100_000, 1)
+		a.transport.Send([]*pb.Message{defaultSnapshotMessage()})
+		time.Sleep(2 * minHandshakeTimeout)
+		require.NoError(t, a.transport.SetFaults(nil, Faults{}))
+		time.Sleep(time.Second)
+		a.withLock(func() { assert.Equal(t, []bool{false}, a.snapshotReports) })
+		b.withLock(func() { assert.Zero(t, b.commits) })
+	})
+}
+
+// Keepalive pings end the connections during a long partition. The new ones must not be late for its end.
+func TestLongPartition(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, b := startMixedPairInMemory(t, Config{}, Config{})
+		require.NoError(t, a.transport.SetFaults(nil, Faults{Partition: true}))
+		time.Sleep(2 * time.Minute)
+		assert.False(t, a.peerStats().Connected)
+		assert.Contains(t, a.peerStats().Problem, "partitioned")
+
+		require.NoError(t, a.transport.SetFaults(nil, Faults{}))
+		time.Sleep(2 * minBackoff)
+		a.transport.Send([]*pb.Message{heartbeat(1, 2)})
+		settle()
+		b.withLock(func() { assert.Equal(t, 1, b.steps) })
+	})
 }
 
 // Shares are equal in bytes, although gRPC writes to peers and to clients in different sizes.

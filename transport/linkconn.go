@@ -44,8 +44,7 @@ func (c linkCredentials) Clone() credentials.TransportCredentials {
 }
 
 // newLinkConn puts a connection to a peer port on a link. That port does not delay its
-// acknowledgments, so this end does. A partition needs no handling, because it stops the transport's
-// messages before they are encoded.
+// acknowledgments, so this end does.
 func newLinkConn(process context.Context, conn net.Conn, nic *shaper.Shaper, l *link) net.Conn {
 	return shaper.NewConn(conn, shaper.Route{NIC: nic, Link: l.shaper, DelaysReads: true, Process: process})
 }

@@ -25,11 +25,10 @@ func (t *Transport) OverLink(conn net.Conn, id uint64) net.Conn {
 	}
 	// The node may become a peer, or cease to be one, while the connection is open.
 	return shaper.NewConn(conn, shaper.Route{
-		NIC:           t.nic,
-		Link:          func() *shaper.Shaper { return t.linkTo(id).shaper() },
-		IsPartitioned: func() bool { return t.linkTo(id).faults().Partition },
-		MaxInFlight:   maxOverLinkBytes,
-		Process:       t.ctx,
+		NIC:         t.nic,
+		Link:        func() *shaper.Shaper { return t.linkTo(id).shaper() },
+		MaxInFlight: maxOverLinkBytes,
+		Process:     t.ctx,
 	})
 }
 

@@ -61,7 +61,7 @@ func (t *Transport) startPeer(info Peer, previous *peer) *peer {
 // send routes a message, unless an injected fault drops it. Appends make up the bulk of the
 // traffic, so they have their own lane, where they cannot delay elections or acknowledgments.
 func (p *peer) send(m *pb.Message) {
-	lost := p.link.shouldDrop(m)
+	lost := p.link.shouldDrop()
 	if lost {
 		p.counters.MessagesLost.Add(1)
 		p.recordDropped(m, 0)
@@ -119,8 +119,9 @@ func (p *peer) stats() PeerStats {
 	stats.LinkBroken = connProblem != nil || pathProblem != nil || faults.Partition
 	if problem := cmp.Or(connProblem, pathProblem, sizeProblem, p.counters.snapshotProblem.Load()); problem != nil {
 		stats.Problem = *problem
-	} else if faults.Partition {
-		stats.Problem = "partitioned: an injected fault drops all messages to this peer"
+	}
+	if faults.Partition { // it causes the other problems
+		stats.Problem = "partitioned: an injected fault holds back all messages to this peer"
 	}
 	return stats
 }

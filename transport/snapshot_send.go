@@ -448,9 +448,6 @@ func (t *snapshotTransfer) countLimits(size int) {
 // send sends one frame. It returns io.EOF if the peer has ended the stream, in which case
 // receiveAck returns the reason.
 func (t *snapshotTransfer) send(frame any) error {
-	if err := t.link.waitWhilePartitioned(t.ctx); err != nil {
-		return err
-	}
 	if err := t.stream.SendMsg(frame); err != nil {
 		return err
 	}

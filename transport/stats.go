@@ -99,7 +99,7 @@ type Counters struct {
 	DroppedConnectionLost atomic.Uint64 `counter:"messages_dropped_connection_lost" usage:"messages dropped because the connection broke while they were being sent; the first one may have arrived"`
 	// DroppedTooLarge counts the messages that chunking could not fit into the peer's limit.
 	DroppedTooLarge atomic.Uint64 `counter:"messages_dropped_too_large" usage:"messages dropped because the chunking strategy cannot fit them into the peer's receive limit"`
-	// MessagesLost counts the messages dropped by Faults.Drop or Faults.Partition.
+	// MessagesLost counts the messages dropped by Faults.Drop.
 	MessagesLost atomic.Uint64 `counter:"messages_lost_by_fault" usage:"messages dropped by an injected fault"`
 
 	// SnapshotsSent counts completed snapshot transfers.

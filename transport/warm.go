@@ -37,7 +37,7 @@ func (l *lane) startIdleTimer() <-chan time.Time {
 
 // keepWarm sends a filler if this node leads. It returns an error only if the sender fails.
 func (l *lane) keepWarm(sender frameSender) error {
-	if !l.cfg.IsLeader() || l.link.faults().Partition {
+	if !l.cfg.IsLeader() {
 		return nil
 	}
 	// The lane must not wait for the response to a filler, so the next unary RPC may overtake it. A fragment

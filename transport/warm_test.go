@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"raftlab/internal/instrument"
@@ -33,10 +32,6 @@ func TestOnlyALeaderKeepsItsLogLaneWarm(t *testing.T) {
 			assert.Zero(t, countFillers(), "as a follower")
 			leads.Store(true)
 			assert.InDelta(t, 10, countFillers(), 1, "as the leader")
-			require.NoError(t, a.transport.SetFaults(nil, Faults{Partition: true}))
-			assert.Zero(t, countFillers(), "in a partition")
-			require.NoError(t, a.transport.SetFaults(nil, Faults{}))
-			assert.InDelta(t, 10, countFillers(), 1, "after the partition")
 			leads.Store(false)
 			assert.Zero(t, countFillers(), "as a former leader")
 			b.withLock(func() { assert.Zero(t, b.steps, "no filler reaches Raft") })

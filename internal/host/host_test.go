@@ -127,9 +127,9 @@ func TestPartitionHoldsBackBytesAndDials(t *testing.T) {
 		partition(a, b)
 		assertAbout(t, 2500*ms, transfer(t, near, far, 100))
 		partition(a, b)
-		assertAbout(t, 3*synInterval, timeOf(func() { connect(t, a, b) }))
+		assertAbout(t, 2500*ms, timeOf(func() { connect(t, a, b) }))
 		partition(b, a)
-		assertAbout(t, 3*synInterval, timeOf(func() { connect(t, a, b) }))
+		assertAbout(t, 2500*ms, timeOf(func() { connect(t, a, b) }))
 	})
 }
 

@@ -37,7 +37,7 @@ func (h *Host) linkTo(peer int) *link {
 }
 
 func (l *link) setFaults(f transport.Faults) {
-	tcp := shaper.TCP{Loss: f.Loss, Buffer: f.TCPBuffer, Random: rand.Float64, Waits: &l.waits}
+	tcp := shaper.TCP{Partition: f.Partition, Loss: f.Loss, Buffer: f.TCPBuffer, Random: rand.Float64, Waits: &l.waits}
 	next := &linkState{faults: f, shaper: shaper.NewLink(f.Delay, f.Jitter, f.Bandwidth, &l.busy, tcp)}
 	if previous := l.state.Swap(next); previous != nil {
 		previous.shaper.Retire(next.shaper)
@@ -47,8 +47,6 @@ func (l *link) setFaults(f transport.Faults) {
 func (l *link) faults() transport.Faults { return l.state.Load().faults }
 
 func (l *link) shaper() *shaper.Shaper { return l.state.Load().shaper }
-
-func (l *link) isPartitioned() bool { return l.faults().Partition }
 
 // SetFaults replaces the faults on the links to the hosts with the given IDs. Without any, it replaces those on all
 // links, including the links to hosts that join later. The faults must be valid. A host knows nothing of messages, so

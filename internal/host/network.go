@@ -1,6 +1,7 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -8,19 +9,14 @@ import (
 	"sync"
 	"sync/atomic"
 	"syscall"
-	"time"
 
 	"raftlab/internal/shaper"
 	"raftlab/internal/simnet"
 	"raftlab/internal/timer"
 )
 
-const (
-	// synInterval is how often a dial tries again during a partition, as TCP retransmits its SYN.
-	synInterval = time.Second
-	// maxBytesInFlight bounds a connection that tcp-buffer does not, because other code may have no flow control.
-	maxBytesInFlight = 64 << 20
-)
+// maxBytesInFlight bounds a connection that tcp-buffer does not, because other code may have no flow control.
+const maxBytesInFlight = 64 << 20
 
 // Network connects hosts. It is safe for concurrent use.
 type Network struct {
@@ -99,29 +95,33 @@ func (h *Host) dial(ctx context.Context, id int) (net.Conn, error) {
 
 // shakeHands waits for as long as it takes to hear from the host with the given ID.
 func (h *Host) shakeHands(ctx context.Context, id int) error {
-	for h.alive.Err() == nil {
-		there := h.linkTo(id).faults()
-		back := there
-		if peer := h.network.host(id); peer != nil {
-			back = peer.linkTo(h.id).faults()
+	there := h.linkTo(id)
+	back := func() *link { // the peer may restart meanwhile, and nothing changes the links of one that is down
+		if peer := h.network.host(id); peer != nil && peer.IsAlive() {
+			return peer.linkTo(h.id)
 		}
-		if !there.Partition && !back.Partition {
-			return timer.Sleep(ctx, there.Delay+back.Delay)
-		}
-		if err := timer.Sleep(ctx, synInterval); err != nil {
-			return err
-		}
+		return there
 	}
-	return syscall.ENETDOWN
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(h.alive, cancel)()
+
+	err := cmp.Or(
+		shaper.AwaitHealing(ctx, there.shaper),
+		shaper.AwaitHealing(ctx, func() *shaper.Shaper { return back().shaper() }),
+		timer.Sleep(ctx, there.faults().Delay+back().faults().Delay),
+	)
+	if !h.IsAlive() {
+		return syscall.ENETDOWN
+	}
+	return err
 }
 
 // adopt makes a socket the host's end of a connection to the given peer. The caller must close the result even if
 // the host is not alive.
 func (h *Host) adopt(socket net.Conn, peer int, local, remote netip.AddrPort) (c *conn, isAlive bool) {
 	l := h.linkTo(peer)
-	route := shaper.Route{
-		NIC: h.nic, Link: l.shaper, IsPartitioned: l.isPartitioned, MaxInFlight: maxBytesInFlight, Process: h.alive,
-	}
+	route := shaper.Route{NIC: h.nic, Link: l.shaper, MaxInFlight: maxBytesInFlight, Process: h.alive}
 	c = &conn{Conn: shaper.NewConn(socket, route), host: h, link: l, socket: socket, local: local, remote: remote}
 
 	h.mu.Lock()

@@ -28,8 +28,6 @@ type Route struct {
 	NIC *Shaper
 	// Link returns the current link to the receiver.
 	Link func() *Shaper
-	// IsPartitioned, if not nil, holds back the written bytes for as long as it reports true.
-	IsPartitioned func() bool
 	// DelaysReads applies the link's delay, but no bandwidth, to the opposite direction too.
 	DelaysReads bool
 	// Synchronous makes each write wait until its bytes have arrived, so that a process that exits
@@ -103,14 +101,14 @@ func NewConn(conn net.Conn, route Route) *Conn {
 	c.writing.handoff = make(chan struct{})
 	c.reading.handoff = make(chan struct{})
 	c.outgoing = &pipe{
-		gate:          newGate(conn.SetWriteDeadline),
-		ctx:           ctx,
-		deliver:       c.writeToSocket,
-		isPartitioned: route.IsPartitioned,
-		onFailure:     c.failWrites,
-		tcp:           sender{cubic: newCubic()},
+		gate:      newGate(conn.SetWriteDeadline),
+		ctx:       ctx,
+		deliver:   c.writeToSocket,
+		conn:      c,
+		onFailure: c.failWrites,
+		tcp:       sender{cubic: newCubic()},
 	}
-	c.incoming = &pipe{gate: newGate(nil), ctx: ctx, deliver: c.passToReader}
+	c.incoming = &pipe{gate: newGate(nil), ctx: ctx, conn: c, deliver: c.passToReader}
 	if route.Process != nil && !route.Synchronous {
 		// grpc-go closes a connection only once its writer has finished, which would delay the end of a killed node.
 		stop := context.AfterFunc(route.Process, func() { c.outgoing.fail(errProcessEnded) })
@@ -139,7 +137,10 @@ func (c *Conn) Close() error {
 	c.incoming.fail(net.ErrClosed)
 	c.outgoing.fail(net.ErrClosed)
 	if c.outgoing.isEmpty() {
-		return c.Conn.Close()
+		if !c.currentLink().isPartitioned {
+			return c.Conn.Close()
+		}
+		_ = c.Conn.SetWriteDeadline(time.Unix(1, 0)) // ends a write from before the partition
 	}
 
 	// The socket has to stay open, so a deadline ends the read that waits for it. Nobody can act on errors.
@@ -190,7 +191,7 @@ func (c *Conn) write(b []byte) (written int, err error) {
 	}
 	for written < len(b) {
 		c.updateFlows()
-		isHeldUp := len(c.flows) > 0 || c.link.delaysBeyond(c.hop) || c.link.tcp != nil || c.isPartitioned()
+		isHeldUp := len(c.flows) > 0 || c.link.delaysBeyond(c.hop) || c.link.tcp != nil || c.link.isPartitioned
 		if mustQueue := isHeldUp || c.isQueueing && !c.outgoing.isEmpty(); mustQueue != c.isQueueing {
 			c.isQueueing = mustQueue
 			c.outgoing.setDetached(mustQueue)
@@ -223,8 +224,6 @@ func (c *Conn) currentLink() *Shaper {
 	return c.route.Link()
 }
 
-func (c *Conn) isPartitioned() bool { return c.route.IsPartitioned != nil && c.route.IsPartitioned() }
-
 // fitHop returns the part of a link's delay that the underlying connection adds.
 func (c *Conn) fitHop(link *Shaper) time.Duration {
 	virtual, ok := c.Conn.(VirtualConn)
@@ -243,13 +242,18 @@ func (c *Conn) updateFlows() {
 	c.link = link
 	c.hop = c.fitHop(link)
 	c.outgoing.changeLink(link)
-	c.flows = nil
+	c.flows = c.newFlows(link)
+}
+
+// newFlows returns a flow for each Shaper with a bandwidth on the route over a link.
+func (c *Conn) newFlows(link *Shaper) (flows []*flow) {
 	if nic := c.route.NIC; nic != nil && nic != link && nic.bandwidth > 0 {
-		c.flows = append(c.flows, &flow{shaper: nic})
+		flows = append(flows, &flow{shaper: nic})
 	}
 	if link.bandwidth > 0 {
-		c.flows = append(c.flows, &flow{shaper: link})
+		flows = append(flows, &flow{shaper: link})
 	}
+	return flows
 }
 
 // sendPacket waits for room in the send buffer, and sends the first n bytes of b. n may be 0 if the
@@ -262,7 +266,11 @@ func (c *Conn) sendPacket(b []byte) (n int, err error) {
 		size = min(size, f.shaper.packetSize())
 		sendBuffer = int(min(float64(sendBuffer), math.Ceil(f.shaper.bandwidth*MaxBacklog.Seconds())))
 	}
-	next := &packet{flows: c.flows, link: c.link, hop: c.hop}
+	next := &packet{flows: c.flows, link: c.link, hop: c.hop, isHeld: c.link.isPartitioned}
+	if next.isHeld {
+		size = min(size, heldBuffer)
+		sendBuffer = heldBuffer
+	}
 	if c.mayBeAlert(b) {
 		c.overdraft += size
 	} else {
@@ -271,7 +279,7 @@ func (c *Conn) sendPacket(b []byte) (n int, err error) {
 			return 0, err
 		}
 		size = min(size, room)
-		if next.isAdmitted = c.link.tcp != nil; next.isAdmitted {
+		if next.isAdmitted = c.link.tcp != nil && !next.isHeld; next.isAdmitted {
 			if size, err = c.outgoing.waitForWindow(c.link, size); size == 0 {
 				return 0, err
 			}

@@ -23,6 +23,7 @@ type packet struct {
 	hop        time.Duration // the part of that delay which the underlying connection adds
 	pipe       *pipe
 	isAdmitted bool // it takes room in the congestion window
+	isHeld     bool // it was sent during a partition, whose end determines its flows, link and hop
 
 	// These fields belong to the Shaper that has the packet. The next one may begin with the first byte,
 	// so a packet takes as long as the slower of them needs, and not the sum.
@@ -81,15 +82,16 @@ func (p *packet) timeToArrivalLocked() time.Duration {
 type pipe struct {
 	*gate // of the sender
 
-	ctx           context.Context // canceled when the connection is closed
-	deliver       func(*packet) error
-	isPartitioned func() bool // holds back the packets that have arrived; may be nil
-	onFailure     func(error) // gets the error of deliver, unless the connection is closed; may be nil
+	ctx       context.Context // canceled when the connection is closed
+	conn      *Conn
+	deliver   func(*packet) error
+	onFailure func(error) // gets the error of deliver, unless the connection is closed; may be nil
 
 	// These fields are guarded by mu.
 	packets  []*packet // not delivered yet, with the oldest first
+	held     []*packet // those of them that wait for the end of a partition
 	inFlight int       // bytes in packets
-	unsent   int       // the part of inFlight that waits for a Shaper
+	unsent   int       // the part of inFlight that is held, or waits for a Shaper
 	tcp      sender
 	stopped  chan struct{} // closed when the goroutine exits; nil until it starts
 
@@ -115,10 +117,16 @@ func (p *pipe) send(next *packet, data []byte, cpu *simcpu.CPU) error {
 	p.packets = append(p.packets, next)
 	p.inFlight += len(*next.data)
 	p.unsent += len(*next.data)
+	if next.isHeld {
+		p.held = append(p.held, next)
+		p.changed.Broadcast()
+	}
 	p.mu.Unlock()
-	if cpu == nil { // saves an allocation in real time
+	switch {
+	case next.isHeld:
+	case cpu == nil: // saves an allocation in real time
 		next.start()
-	} else {
+	default:
 		cpu.AfterWork(next.start)
 	}
 	return nil
@@ -180,6 +188,9 @@ func (p *pipe) isEmpty() bool {
 // hasDepartedLocked reports whether the oldest packet has an arrival time.
 func (p *pipe) hasDepartedLocked() bool { return len(p.packets) > 0 && !p.packets[0].arrival.IsZero() }
 
+// isHeldUpLocked reports whether the oldest packet waits for the end of a partition.
+func (p *pipe) isHeldUpLocked() bool { return len(p.held) > 0 && p.held[0] == p.packets[0] }
+
 // deliverUntilClosed delivers each packet when it is due, until that fails or the connection is closed.
 func (p *pipe) deliverUntilClosed() {
 	defer close(p.stopped)
@@ -196,10 +207,14 @@ func (p *pipe) deliverUntilClosed() {
 			_ = t.Wait(wait) // fails only if the connection is closed
 		default:
 			p.mu.Lock()
-			for p.ctx.Err() == nil && !p.hasDepartedLocked() {
+			for p.ctx.Err() == nil && !p.hasDepartedLocked() && !p.isHeldUpLocked() {
 				p.changed.Wait()
 			}
+			isHeldUp := p.isHeldUpLocked()
 			p.mu.Unlock()
+			if isHeldUp {
+				_ = AwaitHealing(p.ctx, p.conn.currentLink) // fails only if the connection is closed
+			}
 		}
 	}
 }
@@ -207,6 +222,7 @@ func (p *pipe) deliverUntilClosed() {
 // deliverDue delivers the packets that have arrived, unless ctx is done. It returns when to call it again,
 // or 0 if no other packet has departed. Once a delivery has failed, it always returns that error.
 func (p *pipe) deliverDue(ctx context.Context) (wait time.Duration, err error) {
+	p.releaseHeld()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for p.deliveryErr == nil && p.hasDepartedLocked() && ctx.Err() == nil {
@@ -216,13 +232,10 @@ func (p *pipe) deliverDue(ctx context.Context) (wait time.Duration, err error) {
 		}
 
 		p.mu.Unlock()
-		isHeldBack := p.isPartitioned != nil && p.isPartitioned()
-		if !isHeldBack {
-			p.deliveryErr = p.deliver(next)
-		}
+		p.deliveryErr = p.deliver(next)
 		p.mu.Lock()
-		if isHeldBack || p.deliveryErr != nil {
-			return PollInterval, p.deliveryErr
+		if p.deliveryErr != nil {
+			break
 		}
 
 		p.tcp.countDelivery(next)
@@ -249,13 +262,19 @@ func (p *pipe) drain(ctx context.Context, done func()) {
 		f.shaper.flush(f)
 	}
 
-	<-p.stopped
+	if p.stopped != nil { // it no longer changes, because the pipe has ended
+		<-p.stopped
+	}
 	var step func()
 	step = func() {
 		wait, err := p.deliverDue(ctx)
-		if err != nil || ctx.Err() != nil || p.isEmpty() {
+		isPartitioned := p.conn.currentLink().isPartitioned // it also holds back the end of the stream
+		if err != nil || ctx.Err() != nil || p.isEmpty() && !isPartitioned {
 			done()
 			return
+		}
+		if isPartitioned {
+			wait = cmp.Or(wait, PollInterval)
 		}
 		time.AfterFunc(cmp.Or(wait, Quantum), step) // without a wait, a packet is still behind the CPU's work
 	}

@@ -50,8 +50,10 @@ type Shaper struct {
 	bandwidth     float64
 	busy          *metric.BusyTime
 	tcp           *TCP // nil unless connections have a congestion window
+	isPartitioned bool
 
 	successor atomic.Pointer[Shaper] // nil until Retire
+	retired   chan struct{}          // closed by Retire; nil unless isPartitioned
 
 	mu        sync.Mutex // an interface is locked before a link, and both before a pipe
 	queue     packetHeap
@@ -74,11 +76,15 @@ func New(delay, jitter time.Duration, bandwidth int64, busy *metric.BusyTime) *S
 	return &Shaper{delay: delay, jitter: jitter, bandwidth: float64(bandwidth), busy: busy}
 }
 
-// NewLink is like [New] for a link whose connections follow tcp. Without a delay, tcp has no effect.
+// NewLink is like [New] for a link whose connections follow tcp. Without a delay, only tcp.Partition has an effect.
 func NewLink(delay, jitter time.Duration, bandwidth int64, busy *metric.BusyTime, tcp TCP) *Shaper {
 	s := New(delay, jitter, bandwidth, busy)
 	if delay > 0 {
 		s.tcp = &tcp
+	}
+	if tcp.Partition {
+		s.isPartitioned = true
+		s.retired = make(chan struct{})
 	}
 	return s
 }
@@ -90,7 +96,9 @@ func (s *Shaper) isRetired() bool { return s.successor.Load() != nil }
 // Retire hands the Shaper's packets to its successor. Call it when the link's properties change. The
 // queued packets depart at once, and each packet arrives after the shorter of the two delays.
 func (s *Shaper) Retire(successor *Shaper) {
-	s.successor.Store(successor)
+	if s.successor.Swap(successor) == nil && s.isPartitioned {
+		close(s.retired)
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.transmitDueLocked()

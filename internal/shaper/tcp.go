@@ -18,6 +18,8 @@ const (
 // so a packet is lost only at random. It recovers from each loss without a retransmission timeout, which
 // makes it optimistic above a few percent.
 type TCP struct {
+	// Partition lets no segment through. A [Conn] holds its bytes back until it has another link.
+	Partition bool
 	// Loss is the probability, from 0 to below 1, that a segment is lost.
 	Loss float64
 	// Buffer is the size in bytes of a send buffer, which is the maximum of tcp_wmem on Linux, or 0 for no

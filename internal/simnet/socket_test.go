@@ -39,8 +39,7 @@ func wrappers(delay time.Duration, bandwidth int64) map[string]func(net.Conn) ne
 			return shaper.NewConn(c, shaper.Route{NIC: newNIC(), Link: newLink(), DelaysReads: true})
 		},
 		"forwarder": func(c net.Conn) net.Conn {
-			isPartitioned := func() bool { return false }
-			route := shaper.Route{NIC: newNIC(), Link: newLink(), IsPartitioned: isPartitioned, MaxInFlight: 64 << 10}
+			route := shaper.Route{NIC: newNIC(), Link: newLink(), MaxInFlight: 64 << 10}
 			return shaper.NewConn(c, route)
 		},
 		"interface": func(c net.Conn) net.Conn {
@@ -173,8 +172,10 @@ func TestClosedConnectionOutlastsOnlyAShortPartition(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			a, b := connect(t, New(1))
 			start := time.Now()
-			isPartitioned := func() bool { return time.Since(start) < partition }
-			a = shaper.NewConn(a, shaper.Route{NIC: shaper.New(0, 0, 0, nil), IsPartitioned: isPartitioned})
+			link := func() *shaper.Shaper {
+				return shaper.NewLink(0, 0, 0, nil, shaper.TCP{Partition: time.Since(start) < partition})
+			}
+			a = shaper.NewConn(a, shaper.Route{Link: link})
 			require.NoError(t, errorOf(a.Write([]byte("x"))))
 			require.NoError(t, a.Close())
 			got, err := io.ReadAll(b)

@@ -221,7 +221,7 @@ func TestRecordingOfASnapshot(t *testing.T) {
 		settings := "log-retention=8KiB chunk-size=16KiB peer-transport=" + peerTransport
 		r := recordCluster(t, settings, func(t *testing.T, c *virtualCluster) {
 			leader := c.members[0]
-			require.NoError(t, leader.SetFaults([]uint64{3}, transport.Faults{Delay: recordedDelay, Partition: true}))
+			require.NoError(t, leader.SetFaults([]uint64{3}, transport.Faults{Delay: recordedDelay, Drop: 1}))
 			cl := c.newClient(t, 1, true)
 			for i := range uint64(10) { // one by one, because a compaction discards only a quarter of the log
 				require.NoError(t, putOp(10_000)(t.Context(), cl, i))
