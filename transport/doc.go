@@ -1,24 +1,44 @@
-// Package transport carries Raft messages between the nodes of a cluster over gRPC. It works with
-// the messages of go.etcd.io/raft and knows nothing about the state machine.
+// Package transport carries the messages of go.etcd.io/raft between the nodes of a cluster over gRPC.
+// It cuts large entries and snapshots into chunks, so gRPC's message-size limit cannot stall
+// replication, and it keeps heartbeats from waiting behind them.
 //
-// A node implements [Handler], serves the transport on its peer port, and passes the messages of
-// each Ready to [Transport.Send]:
+// # Use
 //
-//	t := transport.New(cfg, handler)
-//	defer t.Close()
+// Give the transport your raft.Node, serve it on a port for peers, and name those peers:
 //
-//	options := append(t.ServerOptions(), grpc.MaxRecvMsgSize(cfg.MaxMessageSize))
-//	server := grpc.NewServer(options...)
+//	node := raft.StartNode(raftConfig, raftPeers)
+//	defer node.Stop()
+//
+//	t := transport.New(transport.Config{}, transport.NodeHandler{ID: raftConfig.ID, Node: node})
+//	server := grpc.NewServer(t.ServerOptions()...)
 //	t.Register(server)
 //	go server.Serve(listener)
+//	defer server.Stop()
+//	defer t.Close()
 //
-//	t.SetPeers(peers)
-//	t.Send(ready.Messages)
+//	t.SetPeers([]transport.Peer{{ID: 2, Address: "node2:7000"}, {ID: 3, Address: "node3:7000"}})
+//
+// Then pass it the messages of each Ready, at the point where Raft's README sends them:
+//
+//	rd := <-node.Ready()
+//	// Store rd.Snapshot, rd.HardState and rd.Entries.
+//	t.Send(rd.Messages)
+//	// Apply rd.Snapshot and rd.CommittedEntries.
+//	node.Advance()
+//
+// That is all: the transport calls the node's Step, ReportUnreachable and ReportSnapshot. An entry may
+// have up to 256 MiB, also in a proposal that a follower forwards. A snapshot may have any size, and
+// arrives with its data in the follower's Ready. The package's example is a complete program.
+//
+// When the members change, call [Transport.SetPeers] again. A node that joins must be able to respond
+// to its leader, so either give it the members or set [NodeHandler.Address] on all nodes.
+// Connections are plaintext, and anyone can pose as a peer, unless you set [Config.Certificate].
+// [Transport.PeerStats] says why a peer is not reached.
 //
 // Delivery is best effort, which is all that Raft requires. Raft is much faster, however, if
 // messages are rarely lost or reordered and if heartbeats are never late. The rest of this comment
-// explains how the transport achieves that, and which parts of [Config] let you measure the
-// alternatives.
+// explains how the transport achieves that, what else [Config] offers, and which optional features a
+// [Handler] can add. You need none of it to use the package.
 //
 // # Message size limits and chunking
 //
@@ -33,7 +53,7 @@
 //
 //	append     e11: 300 KiB   e12: 300 KiB   e13: 2.5 MiB
 //
-//	none       [e11 e12 e13]         one frame, dropped if it exceeds the limit
+//	none       [e11 e12 e13]         one frame, which the peer rejects if it exceeds the limit
 //	raft       [e11 e12] [e13]       the same, but Raft is configured to build smaller appends
 //	reactive   [e11 e12 e13]         one frame, split between entries after a rejection
 //	fragment   [e11 e12] [e13 1/3] [e13 2/3] [e13 3/3]
@@ -49,9 +69,9 @@
 //
 // Messages that share a TCP connection suffer from head-of-line blocking: a heartbeat behind
 // megabytes of entries can arrive after the election timeout. With [LanesSplit], each peer has a
-// control lane for votes, heartbeats and responses, and a log lane for appends. Each lane has its
-// own queue, goroutine and connection, and preserves the order of its entries. Snapshots use a
-// third connection.
+// control lane for votes, heartbeats and responses, and a log lane for appends and forwarded
+// proposals. Each lane has its own queue, goroutine and connection, and preserves the order of its
+// entries. Snapshots use a third connection.
 //
 // While [Config.IsLeader] is true, an idle lane for appends sends a few bytes every 150 ms, so that TCP
 // keeps its congestion window. They never reach the peer's [Handler.Step].
@@ -74,18 +94,19 @@
 //
 // # Snapshots
 //
-// A MsgSnap carries no data. The transport reads the snapshot from [Handler.OpenSnapshot] and
-// streams it in checksummed chunks to the peer's [Handler.AcceptSnapshot]. An interrupted transfer
-// resumes where it stopped, even from another sender. Every transfer ends with a call to
-// [Handler.ReportSnapshot]. With [PeerTransportUnary], the sender waits for an acknowledgment of each
-// chunk, whatever the peer's own setting is.
+// With every chunking strategy, the transport reads a snapshot from [Handler.OpenSnapshot] and
+// streams it in checksummed chunks to the peer's [Handler.AcceptSnapshot]. Those of [NodeHandler] take
+// the data from the MsgSnap and put it back, and your own can use files instead. With
+// [Config.SnapshotResumeWindow], an interrupted transfer resumes where it stopped, even from another
+// sender. Every transfer ends with a call to [Handler.ReportSnapshot]. With [PeerTransportUnary], the
+// sender waits for an acknowledgment of each chunk, whatever the peer's own setting is.
 //
 // # Connections
 //
 // Every connection starts with a handshake, the Hello RPC, in which the nodes exchange their
-// protocol version, cluster ID, node ID, incarnation and receive limit. The incarnation changes
-// when a node loses its data. Such a node may have forgotten its vote, so both sides reject the
-// connection. A connection carries the messages of one cluster, and fails if its node joins
+// protocol version, cluster ID, node ID, incarnation and receive limit. The incarnation, which is
+// optional, changes when a node loses its data. Such a node may have forgotten its vote, so both sides
+// reject the connection. A connection carries the messages of one cluster, and fails if its node joins
 // another. A node that is in no cluster yet accepts handshakes from one cluster at a time.
 //
 // When a connection breaks, the lane drops its queued messages, reports the peer once, and
@@ -99,8 +120,9 @@
 // # Untrusted input
 //
 // With either codec, the receiver checks the sender and every declared size before it allocates
-// memory in proportion to that size. Memory for fragments and snapshots is bounded per sender and in total. Messages
-// that would make Raft panic or corrupt its state never reach the handler.
+// memory in proportion to that size. It holds at most one partial entry and one snapshot per sender.
+// Malformed messages, which would make Raft panic or corrupt its state, never reach the handler. The
+// transport does not know the node's log, so it cannot tell whether a well-formed one is true.
 //
 // # Guide to the source
 //
