@@ -35,7 +35,7 @@ type ChunkingStrategy struct {
 	LearnsLimit bool
 
 	// splitAppend is called for an append that does not fit into one frame, and has the contract of
-	// [split]. If it is nil, such an append is dropped.
+	// [split]. If it is nil, such an append is sent whole, and rejected.
 	splitAppend func(dst []frame, m *pb.Message, limit int) ([]frame, error)
 }
 

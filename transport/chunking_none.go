@@ -1,6 +1,6 @@
 package transport
 
-// ChunkingNone never splits a message, and drops those that exceed the receive limit of the peer.
+// ChunkingNone never splits an append. The peer's gRPC rejects one that exceeds its receive limit.
 const ChunkingNone = "none"
 
 var noChunking = ChunkingStrategy{

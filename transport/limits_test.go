@@ -138,8 +138,8 @@ func TestRecoveryFromOversizedEntry(t *testing.T) {
 				send()
 				a.waitFor(t, "problem", func() bool {
 					problem := a.peerStatsFor(3).Problem
-					return strings.HasPrefix(problem, "message too large: 10") &&
-						strings.Contains(problem, " bytes exceed the limit of 65536; raise")
+					return strings.HasPrefix(problem, "message too large: grpc: received message larger than max (10") &&
+						strings.Contains(problem, " vs. 65536); raise")
 				})
 				for arrived := 1; arrived <= 21; arrived++ {
 					b.waitFor(t, "entries at the other peer", func() bool { return len(b.stepped) == arrived })

@@ -64,7 +64,7 @@ func (p *peer) send(m *pb.Message) {
 	lost := p.link.shouldDrop()
 	if lost {
 		p.counters.MessagesLost.Add(1)
-		p.recordDropped(m, 0)
+		p.recordDropped(m)
 	}
 
 	switch {

@@ -113,7 +113,7 @@ func (r *reassembler) forget(from uint64) {
 func (p *partialEntry) begin(header *pb.Message, total uint64, now time.Time) error {
 	p.discard()
 	switch {
-	case header == nil || !isSplittable(header):
+	case header == nil || header.GetType() != pb.MsgApp && header.GetType() != pb.MsgProp:
 		return invalidf("first fragment has no MsgApp or MsgProp header")
 	case total > maxReassembledSize:
 		return status.Errorf(codes.ResourceExhausted,

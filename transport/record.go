@@ -62,15 +62,14 @@ func (n *localNode) recordFrame(m *pb.Message, frames []frame, i int) {
 	r.Sent(d)
 }
 
-// recordDropped records a message that is not passed to gRPC. exceededLimit is the size in bytes that it cannot be
-// made to fit, or 0 if an injected fault has dropped it.
-func (n *localNode) recordDropped(m *pb.Message, exceededLimit int) {
+// recordDropped records a message that an injected fault has dropped.
+func (n *localNode) recordDropped(m *pb.Message) {
 	r := n.recorder()
 	if !r.IsOn() {
 		return
 	}
 	d := describeHeader(m, recorder.MessageID{From: n.selfID, To: m.GetTo()}, envelopeSize+proto.Size(m))
-	d.Dropped, d.ExceededLimit = true, uint32(exceededLimit)
+	d.Dropped = true
 	if hasLogEntries(m) {
 		d.Entries = r.Summarize(m.GetEntries()...)
 	}

@@ -54,30 +54,47 @@ func errTooLarge(size, limit int, entries []*pb.Entry) error {
 		remedies = fmt.Sprintf("set append-size=%d or chunking=fragment on all nodes, "+
 			"or raise max-message-size on the follower", FittingAppendSize(limit))
 	}
-	return fmt.Errorf("message too large: %d bytes exceed the limit of %d; %s", size, limit, remedies)
+	return &tooLargeError{size: size, limit: limit, remedies: remedies}
+}
+
+type tooLargeError struct {
+	size, limit int // in bytes
+	remedies    string
+}
+
+func (e *tooLargeError) Error() string {
+	return fmt.Sprintf("message too large: %d bytes exceed the limit of %d; %s", e.size, e.limit, e.remedies)
 }
 
 // split divides m into frames of at most limit encoded bytes, and appends them to dst in sending
 // order. It does not modify m, and the frames share its entries.
 //
 // split returns an error if the chunking strategy cannot fit the message or one of its entries into
-// the limit. Any frames that it returns with the error carry the preceding entries, and should
-// still be sent.
+// the limit. Any frames that it returns with the error carry the preceding entries.
 func split(chunking string, dst []frame, m *pb.Message, limit int) ([]frame, error) {
 	whole := newFrame(m, 0, len(m.Entries))
 	if whole.encodedSize() <= limit {
 		return append(dst, whole), nil
 	}
 	strategy := LookupChunking(chunking)
-	if !isSplittable(m) || len(m.Entries) == 0 || !strategy.SplitsAppends() {
+	if !isSplittable(m) || !strategy.SplitsAppends() {
 		return dst, errTooLarge(whole.encodedSize(), limit, m.Entries)
 	}
 	return strategy.splitAppend(dst, m, limit)
 }
 
-// isSplittable reports whether the entries of m may travel in several frames. Each part of a forwarded
+// appendRest completes the frames that split has returned with an error, by one with the rest of m.
+func appendRest(frames []frame, m *pb.Message) []frame {
+	start := 0
+	for i := range frames {
+		start += len(frames[i].Entries)
+	}
+	return append(frames, newFrame(m, start, len(m.Entries)))
+}
+
+// isSplittable reports whether m has entries that may travel in several frames. Each part of a forwarded
 // proposal is a proposal of its own.
-func isSplittable(m *pb.Message) bool { return m.GetType() == pb.MsgApp || m.GetType() == pb.MsgProp }
+func isSplittable(m *pb.Message) bool { return hasLogEntries(m) || m.GetType() == pb.MsgProp }
 
 // entryCutter appends the frames for m.Entries[i], which does not fit into one frame, to dst.
 type entryCutter func(dst []frame, m *pb.Message, i, limit int) []frame

@@ -78,7 +78,7 @@ type Counters struct {
 
 	// ChunkSizeReached counts the appends that Config.ChunkSize split or kept from being merged.
 	ChunkSizeReached atomic.Uint64 `counter:"chunk_size_reached" usage:"appends that chunk-size split, or kept from sharing a unary RPC"`
-	// MessageSizeReached counts the appends that the peer's receive limit split, dropped or kept from
+	// MessageSizeReached counts the appends that the peer's receive limit split, rejected or kept from
 	// being merged, and the snapshot frames that it cut short.
 	MessageSizeReached atomic.Uint64 `counter:"max_message_size_reached" usage:"appends and snapshot chunks that the peer's max-message-size limited"`
 	// MergeCountReached counts the appends that Config.MaxAppendCount kept from being merged.
@@ -97,8 +97,8 @@ type Counters struct {
 	DroppedDisconnected atomic.Uint64 `counter:"messages_dropped_disconnected" usage:"messages dropped because there was no connection to the peer"`
 	// DroppedConnectionLost counts the messages that were being sent when a connection broke.
 	DroppedConnectionLost atomic.Uint64 `counter:"messages_dropped_connection_lost" usage:"messages dropped because the connection broke while they were being sent; the first one may have arrived"`
-	// DroppedTooLarge counts the messages that chunking could not fit into the peer's limit.
-	DroppedTooLarge atomic.Uint64 `counter:"messages_dropped_too_large" usage:"messages dropped because the chunking strategy cannot fit them into the peer's receive limit"`
+	// DroppedTooLarge counts the subset of RejectedTooLarge that chunking could not make smaller.
+	DroppedTooLarge atomic.Uint64 `counter:"messages_dropped_too_large" usage:"messages that the peer rejected, and that the chunking strategy cannot fit into its receive limit"`
 	// MessagesLost counts the messages dropped by Faults.Drop.
 	MessagesLost atomic.Uint64 `counter:"messages_lost_by_fault" usage:"messages dropped by an injected fault"`
 

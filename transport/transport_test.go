@@ -2,7 +2,6 @@ package transport
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -126,25 +125,21 @@ func TestChunkingAgainstGRPCLimit(t *testing.T) {
 						require.Empty(t, a.peerStats().Problem)
 						return
 					}
-					a.waitFor(t, "problem", func() bool { return strings.HasPrefix(a.peerStats().Problem, "message too large: ") })
-					// Raft keeps probing, but none of the probes is sent. The only exception is the first message
-					// with chunking=reactive, which learns the limit from its rejection.
-					for i := range uint64(2) {
-						a.waitFor(t, "a drop", func() bool { return a.peerStats().DroppedTooLarge.Load() == i+1 })
-						a.transport.Send([]*pb.Message{appendMessage(5)})
-					}
-					a.waitFor(t, "drops", func() bool { return a.peerStats().DroppedTooLarge.Load() == 3 })
-					rejected := uint64(0)
+					// Each of Raft's retries is sent, and rejected by the peer's gRPC.
+					dials := a.peerStats().Dials.Load()
+					a.waitFor(t, "a rejection", func() bool { return a.unreachable[2] == 1 })
+					a.transport.Send([]*pb.Message{m})
+					a.waitFor(t, "another rejection", func() bool { return a.unreachable[2] == 2 })
+					sent := uint64(2)
 					if LookupChunking(name).LearnsLimit {
-						rejected = 1
+						sent++
 					}
-					assert.Equal(t, traffic{
-						messages:    rejected,
-						dropped:     3,
-						rejected:    rejected,
-						unreachable: 1,
-						problem:     a.peerStats().Problem,
-					}, a.drainedTraffic(t, 2))
+					got := a.drainedTraffic(t, 2)
+					assert.Equal(t, sent, got.messages)
+					assert.Equal(t, sent, got.rejected)
+					assert.EqualValues(t, 2, a.peerStats().DroppedTooLarge.Load())
+					assert.Regexp(t, `^message too large: grpc: received message larger than max \(\d+ vs. 1024\); raise`, got.problem)
+					assert.Equal(t, dials, a.peerStats().Dials.Load(), "the connection is kept")
 					_, wire := b.wire.get()
 					require.True(t, wire <= limit, "a message of %d bytes got through", wire)
 					a.transport.Send([]*pb.Message{heartbeat(1, 2), appendMessage(5, 10)})

@@ -259,7 +259,7 @@ func TestSlowProbeIsSentOnce(t *testing.T) {
 	}
 }
 
-// Empty probes would fit the follower's limit, and so would the appends after the oversized one.
+// The leader retries an oversized append no faster than it sends heartbeats.
 func TestOversizedProbeWaitsForAHigherLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCatchUpCluster(t, 1, 96<<10, "log-retention 1MiB inflight-bytes 1MiB chunking none storage wal")
@@ -272,7 +272,8 @@ func TestOversizedProbeWaitsForAHigherLimit(t *testing.T) {
 		time.Sleep(time.Second)
 		before := sent()
 		time.Sleep(time.Second)
-		assert.Equal(t, before, sent(), "appends")
+		assert.Positive(t, sent()-before, "appends")
+		assert.LessOrEqual(t, sent()-before, uint64(10), "appends in ten heartbeat intervals")
 		assert.Contains(t, c.peer(m).GetProblem(), "too large")
 
 		require.NoError(t, m.Stop(testutil.ContextWithTimeout(t, 0)))

@@ -60,7 +60,7 @@ func TestLateJoinerWithLowerLimit(t *testing.T) {
 	_, err := leader.cluster.AddLearner(ctx, &clusterv1.AddLearnerRequest{Id: 3, Address: late.Addr()})
 	require.NoError(t, err)
 	testutil.Eventually(t, "the learner is shown as unable to follow", func() bool {
-		return strings.Contains(leader.peer(t, 3).GetProblem(), "message too large: 1048")
+		return strings.Contains(leader.peer(t, 3).GetProblem(), "received message larger than max (1048")
 	})
 	assert.Empty(t, leader.peer(t, 2).GetProblem(), "the voter's problem")
 	require.NoError(t, put(100))

@@ -153,7 +153,7 @@ func TestRecordingOfAppends(t *testing.T) {
 
 func TestRecordingOfAnOversizedAppend(t *testing.T) {
 	const settings = "max-message-size=8KiB packing=entry batching=linger linger=20ms "
-	for chunking, wantDropped := range map[string]bool{
+	for chunking, stalls := range map[string]bool{
 		"chunking=reactive": false, "chunking=reactive peer-transport=unary": false, "chunking=none": true,
 	} {
 		r := recordCluster(t, settings+chunking, func(t *testing.T, c *virtualCluster) {
@@ -162,7 +162,7 @@ func TestRecordingOfAnOversizedAppend(t *testing.T) {
 			cl := c.newClient(t, 1, true)
 			var puts sync.WaitGroup
 			for i := range uint64(3) {
-				puts.Go(func() { assert.Equal(t, wantDropped, putOp(3000)(ctx, cl, i) != nil, chunking) })
+				puts.Go(func() { assert.Equal(t, stalls, putOp(3000)(ctx, cl, i) != nil, chunking) })
 			}
 			puts.Wait()
 		})
@@ -171,7 +171,7 @@ func TestRecordingOfAnOversizedAppend(t *testing.T) {
 			require.Equal(t, m.GetBytes() > 8<<10, m.GetExceededLimit() > 0, "%s: %v", chunking, m)
 			if m.GetExceededLimit() > 0 {
 				followers[m.GetId().GetTo()] = true
-				assert.Equal(t, wantDropped, m.GetDropped(), chunking)
+				assert.False(t, m.GetDropped(), chunking)
 			}
 		}
 		assert.Len(t, followers, 2, chunking)

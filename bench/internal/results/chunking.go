@@ -5,7 +5,7 @@ package results
 type OversizedAppends struct {
 	// Retried is the number that a follower rejected, and that the leader then sent in chunks.
 	Retried uint64 `json:"retried"`
-	// Dropped is the number that the leader did not send.
+	// Dropped is the number that a follower rejected, and that the leader could not make smaller.
 	Dropped uint64 `json:"dropped"`
 }
 
@@ -56,7 +56,7 @@ var chunkingMetrics = []Metric{
 	{
 		Key:   MetricDroppedAppends,
 		Name:  "appends dropped",
-		Title: "appends per cluster that were too large to be sent",
+		Title: "appends per cluster that were lost because they were too large",
 		Unit:  UnitCount,
 		Rule: perTrial(func(t *Trial) (float64, bool) {
 			return float64(orZero(t.Oversized).Dropped), t.Oversized != nil
