@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3"
 
 	"raftlab/kv/setting"
@@ -318,4 +319,19 @@ func TestMaximumOfMaxRequestSize(t *testing.T) {
 	require.NoError(t, c.Validate())
 	c.MaxRequestSize++
 	require.ErrorContains(t, c.Validate(), "exceeds the maximum")
+}
+
+// The struct tags cannot refer to the transport's defaults. Only the window differs, which raftkv has tuned.
+func TestDefaultsAreThoseOfTheTransport(t *testing.T) {
+	own, theirs := DefaultConfig(), transport.Config{}.WithDefaults()
+	assert.Equal(t,
+		[]string{theirs.PeerTransport, theirs.Lanes, theirs.Chunking, theirs.Codec, theirs.Compression},
+		[]string{own.PeerTransport, own.Lanes, own.Chunking, own.Codec, own.Compression})
+	assert.EqualValues(t, theirs.MaxMessageSize, own.MaxMessageSize)
+}
+
+// The transport carries forwarded proposals, but they would bypass raftkv's admission control.
+func TestProposalsFromPeersAreRejected(t *testing.T) {
+	err := peerHandler{}.Step(1, &raftpb.Message{Type: raftpb.MsgProp.Enum(), Entries: []*raftpb.Entry{{}}})
+	assert.ErrorContains(t, err, "proposal forwarding is disabled")
 }
