@@ -331,3 +331,21 @@ func TestPathOfAGetHasTheRoundsThatFit(t *testing.T) {
 		assert.Equal(t, mode != "lease", single(s.Variant).Caption != "", mode)
 	}
 }
+
+// A hosted node records its fsyncs without their entries.
+func TestPathInfersFsyncs(t *testing.T) {
+	s := newScript("put", 30)
+	s.append(ownIndex, 2, 1, 3)
+	s.append(ownIndex, 3, 1, 3)
+	s.fsync(0, 1, 1, 29)
+	s.fsync(0, 2, 2, 7) // of an earlier entry
+	s.fsync(0, 2, 7, 12)
+	s.fsync(0, 2, 12, 17) // of a later one
+	s.ack(ownIndex, 2, 12, 14)
+
+	steps, marked := s.draw()
+	assert.Subset(t, marked, []string{"fsync on node 1 at 1ms", "fsync on node 2 at 7ms"})
+	assert.NotContains(t, marked, "fsync on node 2 at 2ms")
+	assert.NotContains(t, marked, "fsync on node 2 at 12ms")
+	assert.Subset(t, steps, []string{"5ms disk: fsync on node 2", "15ms disk: rest of the fsync on the leader"})
+}

@@ -23,6 +23,7 @@ var (
 // With read=follower, the leader serves reads too.
 var roundsByMode = map[param.Field][][]string{
 	param.ReadLinearizable: {leaderRound},
+	param.Read.With(""):    {leaderRound}, // another store
 	param.ReadFollower:     {followerRound, leaderRound},
 }
 

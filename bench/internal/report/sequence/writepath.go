@@ -57,6 +57,9 @@ func writePath(v Variant, request recording.Request) path {
 			p.writes[w] = true
 		}
 	}
+	if r.lacksIndexes() {
+		p.caveat = "These nodes do not say which entries an fsync stores, so the marked ones are inferred from the messages."
+	}
 	t := newTimeline(v, request)
 	r.divide(t)
 	p.steps, p.waits = t.steps, t.waits
@@ -158,15 +161,39 @@ func (r *replication) responsesBetween(appends []recording.Message) []recording.
 
 // writesOn returns the writes of the entries to a node's WAL during the request.
 func (r *replication) writesOn(node uint64) []recording.Write {
+	if r.lacksIndexes() {
+		return r.inferWrite(node)
+	}
 	return xslices.Filter(r.rec.Writes, func(w recording.Write) bool {
 		return w.Node == node && w.Indexes.Overlaps(r.entries) && w.Start >= r.request.Start && w.End <= r.request.End
 	})
 }
 
+// lacksIndexes reports whether the nodes have recorded their fsyncs without the entries, as hosted ones do.
+func (r *replication) lacksIndexes() bool {
+	hasEntries := func(w recording.Write) bool { return w.Indexes.Last > 0 }
+	return len(r.rec.Writes) > 0 && !slices.ContainsFunc(r.rec.Writes, hasEntries)
+}
+
+// inferWrite is writesOn for such a recording. A follower acknowledges an entry right after its fsync, and a leader
+// sends it when its own begins.
+func (r *replication) inferWrite(node uint64) []recording.Write {
+	writes := xslices.Filter(r.rec.Writes, func(w recording.Write) bool {
+		return w.Node == node && w.Start >= r.request.Start && w.End <= r.request.End
+	})
+	if i := slices.IndexFunc(r.acks, func(m recording.Message) bool { return m.From == node }); i >= 0 {
+		writes = xslices.Filter(writes, func(w recording.Write) bool { return w.End <= r.acks[i].Sent })
+	} else if len(r.acks) > 0 {
+		sent := r.appendsTo(r.lastAck().From)[0].Sent
+		writes = xslices.Filter(writes, func(w recording.Write) bool { return w.Start <= sent })
+	}
+	return writes[max(0, len(writes)-1):]
+}
+
 // writeOf returns the last of those writes, if it has the request's own entry.
 func (r *replication) writeOf(node uint64) (w recording.Write, ok bool) {
 	writes := r.writesOn(node)
-	if len(writes) == 0 || !writes[len(writes)-1].Indexes.Contains(r.request.Index) {
+	if len(writes) == 0 || !r.lacksIndexes() && !writes[len(writes)-1].Indexes.Contains(r.request.Index) {
 		return recording.Write{}, false
 	}
 	return writes[len(writes)-1], true
