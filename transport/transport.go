@@ -77,6 +77,9 @@ func New(cfg Config, h Handler) *Transport {
 	return t
 }
 
+// Config returns the transport's configuration, with its defaults.
+func (t *Transport) Config() Config { return t.cfg }
+
 // Close stops sending and receiving, discards queued messages and partial snapshots, and waits for
 // the transport's goroutines to exit. Call it before stopping the gRPC server gracefully, because
 // the server waits for the transport's RPCs. It may be called more than once.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"raftlab/internal/host"
+	"raftlab/internal/recorder"
 	"raftlab/internal/shaper"
 	"raftlab/internal/timer"
 	"raftlab/kv/node"
@@ -34,6 +35,8 @@ type Hosted interface {
 	// AddLearner asks the node, which is believed to lead, to add a member without a vote. It is called again after an
 	// error, unless that wraps [ErrUnsupported].
 	AddLearner(ctx context.Context, id uint64, addr string) error
+	// Recorder returns the recorder of the node's messages, or nil if it has none.
+	Recorder() *recorder.Recorder
 	// Stop ends the node, whose host has been killed.
 	Stop()
 }
@@ -180,10 +183,18 @@ func (r *hostedRunner) setDiskFaults(_ context.Context, faults node.DiskFaults) 
 	return nil
 }
 
-func (*hostedRunner) startRecording(context.Context, time.Time, int) error { return ErrUnsupported }
+func (r *hostedRunner) startRecording(_ context.Context, at time.Time, maxEvents int) error {
+	if r.code.Recorder() == nil {
+		return ErrUnsupported
+	}
+	return r.code.Recorder().Start(at, maxEvents)
+}
 
-func (*hostedRunner) stopRecording(context.Context) (*labv1.Recording, error) {
-	return nil, ErrUnsupported
+func (r *hostedRunner) stopRecording(context.Context) (*labv1.Recording, error) {
+	if r.code.Recorder() == nil {
+		return nil, ErrUnsupported
+	}
+	return r.code.Recorder().Stop(), nil
 }
 
 // kill cuts the node off, and stops its code in the background.

@@ -11,8 +11,8 @@ import (
 // StartRecording makes n record up to maxEvents messages, writes to its WAL and changes of its role. It
 // begins at the given time, or now if that has passed. A restarted node has to be asked again.
 //
-// StartRecording fails if maxEvents is out of range. The error wraps [ErrUnsupported] unless n runs in this
-// process or has a debug port.
+// StartRecording fails if maxEvents is out of range. The error wraps [ErrUnsupported] unless n is raftkv in this
+// process or with a debug port, or a hosted node that has a recorder.
 func (c *Cluster) StartRecording(ctx context.Context, n *Node, at time.Time, maxEvents int) error {
 	if err := c.runnerOf(n).startRecording(ctx, at, maxEvents); err != nil {
 		return fmt.Errorf("start recording on node %d: %w", n.ID, err)
@@ -23,7 +23,7 @@ func (c *Cluster) StartRecording(ctx context.Context, n *Node, at time.Time, max
 // StopRecording ends the recording of n and returns it. The result is empty if none has begun. A node in this
 // process keeps its recording when it is killed, whereas a child process loses it.
 //
-// The error wraps [ErrUnsupported] unless n runs in this process or has a debug port.
+// The error wraps [ErrUnsupported] if that of [Cluster.StartRecording] does.
 func (c *Cluster) StopRecording(ctx context.Context, n *Node) (*labv1.Recording, error) {
 	recording, err := c.runnerOf(n).stopRecording(ctx)
 	if err != nil {

@@ -3,6 +3,8 @@ package target
 import (
 	"context"
 	"net"
+
+	"raftlab/transport"
 )
 
 // Host is the machine on which [System.StartNode] starts a node. It is experimental, and may change in any release.
@@ -73,6 +75,16 @@ type Hasher interface {
 	// Hash returns a hash of the state machine, which must not be empty, and the position in the log that it belongs
 	// to. That may be an index, or the number of commands applied. Nodes at the same position must have the same hash.
 	Hash() (applied uint64, hash []byte)
+}
+
+// Transporter is an optional interface for a [Node] that uses package transport. With it, the lab reports the limits
+// that the messages hit, a stall at the message-size limit and the longest unary RPC, and draws sequence diagrams.
+type Transporter interface {
+	// Transport returns the node's transport, or nil if its settings have selected another one. The lab calls it once.
+	Transport() *transport.Transport
+	// PutEntry is like Put, in whose place the lab calls it. It also returns the index of the write's log entry, by
+	// which a sequence diagram finds the messages that the write has waited for. If that is unknown, it returns 0.
+	PutEntry(ctx context.Context, key, value []byte) (index uint64, err error)
 }
 
 // Joiner is an optional interface for a [Node]. Without it, the event join fails.

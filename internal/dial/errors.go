@@ -85,7 +85,10 @@ var tlsErrors = []struct{ substring, explanation string }{
 // text is the only place where grpc-go reports the limit. There is one wording for the size on the
 // wire, and one for the decompressed size in each of its two compression APIs.
 var sizeRejectionPattern = regexp.MustCompile(
-	`(?:received message|message after decompression) larger than max (?:\(\d+ vs\. )?(\d+)`)
+	`(?:grpc: )?(?:received message|(?:received )?message after decompression) larger than max (?:\(\d+ vs\. )?(\d+)\)?`)
+
+// FindSizeRejection returns grpc-go's error for an oversized message if a text quotes one, and otherwise "".
+func FindSizeRejection(text string) string { return sizeRejectionPattern.FindString(text) }
 
 // ParseSizeRejection extracts the receive limit, in bytes, from the error for an oversized message.
 // It returns false for any other error.

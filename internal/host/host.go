@@ -119,6 +119,9 @@ func (h *Host) Go(fn func()) {
 	}()
 }
 
+// HasDisk returns [Hardware.HasDisk].
+func (h *Host) HasDisk() bool { return h.hardware.HasDisk }
+
 // Sync takes as long as an fsync after a write of size bytes.
 func (h *Host) Sync(size int) {
 	if !h.hardware.HasDisk || !h.IsAlive() {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"raftlab/bench/internal/load"
+	"raftlab/bench/target"
 	"raftlab/internal/host"
 	"raftlab/internal/simcpu"
 	"raftlab/internal/timer"
@@ -35,14 +36,29 @@ func newDirectClient(nodes *hostedNodes, cpu *simcpu.CPU) *directClient {
 type response struct {
 	value []byte
 	found bool
+	index uint64 // of the log entry of a put, or 0
 	err   error
 }
 
 func (c *directClient) Put(ctx context.Context, key, value []byte) error {
+	_, err := c.putEntry(ctx, key, value)
+	return err
+}
+
+// putEntry is like Put, and also returns the index of the write's log entry, or 0 if the node does not tell.
+func (c *directClient) putEntry(ctx context.Context, key, value []byte) (index uint64, err error) {
 	both := slices.Concat(key, value) // the node may retain them
 	key, value = both[:len(key):len(key)], both[len(key):]
-	put := func(n *hostedNode) response { return response{err: n.node.Put(ctx, key, value)} }
-	return c.call(ctx, put, wasNotExecuted).err
+	put := func(n *hostedNode) (r response) {
+		if transporter, ok := n.node.(target.Transporter); ok {
+			r.index, r.err = transporter.PutEntry(ctx, key, value)
+		} else {
+			r.err = n.node.Put(ctx, key, value)
+		}
+		return r
+	}
+	r := c.call(ctx, put, wasNotExecuted)
+	return r.index, r.err
 }
 
 func (c *directClient) Get(ctx context.Context, key []byte) (value []byte, found bool, err error) {

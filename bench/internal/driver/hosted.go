@@ -12,7 +12,9 @@ import (
 	"raftlab/bench/internal/results"
 	"raftlab/bench/target"
 	"raftlab/internal/host"
+	"raftlab/internal/recorder"
 	"raftlab/kv/client"
+	"raftlab/transport"
 )
 
 // statusInterval is how often a node is asked whether it leads. Asking for each request would charge it for a status
@@ -40,6 +42,9 @@ func (b hostedBackend) Start(ctx context.Context, cfg StartConfig) (*Servers, er
 	first := nodes.latest(1).node
 	if _, canHash := first.(target.Hasher); canHash {
 		s.State = nodes.state
+	}
+	if nodes.latest(1).transport != nil {
+		s.Transport = nodes.transportOf
 	}
 	if _, canJoin := first.(target.Joiner); cfg.HasJoins && !canJoin {
 		return s, target.Permanent(fmt.Errorf("the event join requires the method AddLearner, which the nodes of "+
@@ -107,9 +112,10 @@ func (ns *hostedNodes) running(yield func(*hostedNode) bool) {
 
 // startNode implements cluster.Config.StartHosted.
 func (ns *hostedNodes) startNode(h *host.Host, dir string) (cluster.Hosted, error) {
+	messages := newRecorder(h)
 	machine := &target.Host{
 		ID: h.ID(), Peers: h.Peers(), Joins: h.Joins(), Settings: ns.settings,
-		Listener: h.Listener(), Dial: h.Dial, Sync: h.Sync, Dir: dir,
+		Listener: h.Listener(), Dial: h.Dial, Sync: recordedSync(h, messages), Dir: dir,
 	}
 	if previous := ns.latest(h.ID()); previous != nil {
 		machine.Saved = previous.saved
@@ -121,7 +127,8 @@ func (ns *hostedNodes) startNode(h *host.Host, dir string) (cluster.Hosted, erro
 	case node == nil:
 		return nil, errors.New("System.StartNode returned neither a node nor an error")
 	}
-	n := &hostedNode{nodes: ns, host: h, node: node, saved: machine.Saved}
+	n := &hostedNode{nodes: ns, host: h, node: node, saved: machine.Saved, recorder: messages}
+	n.attachTransport()
 	ns.add(n)
 	h.Go(n.watch)
 	return n, nil
@@ -158,10 +165,14 @@ type hostedNode struct {
 	node  target.Node
 	saved any // see target.Host
 
+	transport *transport.Transport // nil if the node uses another
+	recorder  *recorder.Recorder
+
 	// rank is 0 unless the node's latest status says that it leads, and then one more than its term.
 	rank atomic.Uint64
 
 	mu          sync.Mutex
+	recorded    target.Status // see recordRole
 	highestRank uint64
 	elections   uint64 // the number of terms in which the node has been seen to lead
 }
@@ -175,6 +186,9 @@ func (n *hostedNode) observe() *Observation {
 		Applied:  st.Applied,
 		Counters: n.host.Counters(),
 		Links:    n.host.LinkCounters(),
+	}
+	if n.transport != nil {
+		addTransportCounters(o.Links, n.transport)
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -191,6 +205,7 @@ func (n *hostedNode) Leads() (isLeader bool, term uint64) {
 // know that, and would hold their requests for as long as its fault lasts.
 func (n *hostedNode) status() target.Status {
 	st := n.node.Status()
+	n.recordRole(st)
 	var rank uint64
 	if st.IsLeader {
 		rank = st.Term + 1

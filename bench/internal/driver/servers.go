@@ -42,6 +42,8 @@ type Servers struct {
 	Observe ObserveFunc
 	// State is nil if the nodes cannot hash their state.
 	State StateFunc
+	// Transport is nil unless the nodes are hosted, and use package transport.
+	Transport TransportFunc
 	// Direct calls hosted nodes, and is nil for all others; see [Support.Hosted].
 	Direct target.Client
 }

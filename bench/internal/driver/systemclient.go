@@ -78,11 +78,19 @@ func (c *systemClient) send(ctx context.Context, op *load.Op) load.Result {
 	}
 
 	start := tracker.begin()
-	if err := c.client.Put(ctx, op.Key, op.Value); err != nil {
+	index, err := c.put(ctx, op)
+	if err != nil {
 		tracker.fail(maphash.Bytes(c.seed, op.Value))
 		return load.Result{Err: err}
 	}
-	return load.Result{ModRevision: tracker.acknowledge(start, maphash.Bytes(c.seed, op.Value))}
+	return load.Result{ModRevision: tracker.acknowledge(start, maphash.Bytes(c.seed, op.Value)), LogIndex: index}
+}
+
+func (c *systemClient) put(ctx context.Context, op *load.Op) (logIndex uint64, err error) {
+	if direct, ok := c.client.(*directClient); ok {
+		return direct.putEntry(ctx, op.Key, op.Value)
+	}
+	return 0, c.client.Put(ctx, op.Key, op.Value)
 }
 
 func (c *systemClient) get(ctx context.Context, op *load.Op) (value []byte, found bool, err error) {

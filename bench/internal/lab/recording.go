@@ -32,7 +32,10 @@ func (p *Planner) RecordingBudget(compared []*experiment.Variant) int {
 		s := v.Spec()
 		hasOneClock := s.IsSimulated() || s.InProcess() || s.Cluster.Topology == cluster.MultiProcess
 		isSameBuild := s.Cluster.ServerBin == compared[0].Spec().Cluster.ServerBin
-		if !hasOneClock || !isSameBuild || !s.Driver.Supports.Instrumented {
+		// Whether hosted nodes can record is known only once they run, but it depends on their code.
+		mayRecord := s.Driver.Supports.Instrumented || s.Driver.Supports.Hosted
+		isSameTarget := s.Driver.Name == compared[0].Spec().Driver.Name
+		if !hasOneClock || !isSameBuild || !mayRecord || !isSameTarget {
 			return 0
 		}
 	}
@@ -45,7 +48,7 @@ func (p *Planner) RecordingBudget(compared []*experiment.Variant) int {
 
 // prepareRecording gives the servers of a connected trial a capture, if its job asks for one.
 func (t *trial) prepareRecording() {
-	if t.job.RecordingBudget > 0 && t.bed.IsInstrumented && t.generator.addr == "" {
+	if t.job.RecordingBudget > 0 && (t.bed.IsInstrumented || t.bed.Transport != nil) && t.generator.addr == "" {
 		t.bed.Capture = capture.New(t.bed.Nodes, t.job.RecordingBudget)
 	}
 }

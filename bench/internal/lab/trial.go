@@ -19,8 +19,8 @@ import (
 	"raftlab/internal/printable"
 	"raftlab/internal/process"
 	"raftlab/internal/timer"
-	"raftlab/kv/node"
 	labv1 "raftlab/proto/raftlab/lab/v1"
+	"raftlab/transport"
 )
 
 const (
@@ -214,7 +214,7 @@ func (t *trial) watch(ctx context.Context, exitsPlanned bool) (context.Context, 
 	alive, cancel := context.WithCancelCause(ctx)
 	bed := t.bed
 	if mayExceedLimit(t.spec, bed) {
-		bed.CancelOnStall(alive, cancel, t.job.Focus != results.FocusLoad)
+		bed.CancelOnStall(alive, cancel, t.spec, t.job.Focus != results.FocusLoad)
 	}
 	if !exitsPlanned {
 		bed.CancelOnExit(alive, cancel)
@@ -224,8 +224,7 @@ func (t *trial) watch(ctx context.Context, exitsPlanned bool) (context.Context, 
 
 // mayExceedLimit reports whether the leader can build a message that a follower does not accept.
 func mayExceedLimit(s *variant.Spec, bed *testbed.Testbed) bool {
-	return bed.IsInstrumented && slices.ContainsFunc(s.NodeConfigs(), func(cfg node.Config) bool {
-		chunking := cfg.ChunkingStrategy()
+	return slices.ContainsFunc(bed.ChunkingStrategies(s), func(chunking transport.ChunkingStrategy) bool {
 		return !chunking.CutsEntries || chunking.LearnsLimit
 	})
 }

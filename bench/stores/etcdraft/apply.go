@@ -32,7 +32,7 @@ func (n *node) apply(u update) error {
 		case len(data) > 0: // a new leader appends an empty entry
 			id := requestID(data)
 			n.state.apply(data[len(id):])
-			n.complete(id, nil)
+			n.complete(id, outcome{index: entry.GetIndex()})
 		}
 		n.updateStatus(func(s *target.Status) { s.Applied = entry.GetIndex() })
 	}
@@ -52,7 +52,7 @@ func (n *node) releaseReads(confirmed []raft.ReadState) {
 		return
 	}
 	for len(n.reads) > 0 && n.reads[0].Index <= status.Applied {
-		n.complete(requestID(n.reads[0].RequestCtx), nil)
+		n.complete(requestID(n.reads[0].RequestCtx), outcome{})
 		n.reads = n.reads[1:]
 	}
 }

@@ -66,6 +66,9 @@ func (s *Settings) config() (*raft.Config, error) {
 		return nil, fmt.Errorf("MaxInflightBytes=%v is below MaxSizePerMsg=%v: raise it, or lower the latter",
 			s.MaxInflightBytes, s.MaxSizePerMsg)
 	}
+	if err := s.checkChunkSize(); err != nil {
+		return nil, err
+	}
 	return &raft.Config{
 		MaxSizePerMsg:             s.appendSize(),
 		MaxInflightMsgs:           s.MaxInflightMsgs,

@@ -20,7 +20,7 @@ func (n *node) AddLearner(ctx context.Context, id int, addr string) error {
 				NodeId:  new(uint64(id)),
 				Context: slices.Concat(request, []byte(addr)),
 			})
-		})
+		}).err
 		cancel()
 		if hasTimedOut := errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil; !hasTimedOut {
 			return err
@@ -44,7 +44,7 @@ func (n *node) applyConfChange(entry *raftpb.Entry) error {
 		return err
 	}
 	n.connectToLearners()
-	n.complete(request, nil)
+	n.complete(request, outcome{})
 	return nil
 }
 

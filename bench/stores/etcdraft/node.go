@@ -15,6 +15,7 @@ import (
 
 	"raftlab/bench/target"
 	"raftlab/kv/setting"
+	"raftlab/transport"
 )
 
 var (
@@ -22,7 +23,7 @@ var (
 	errStopped   = errors.New("this node has stopped")
 )
 
-// node implements target.Node, target.Hasher and target.Joiner. This file has the side of the clients, and
+// node implements target.Node and its optional interfaces. This file has the side of the clients, and
 // loop.go that of the library.
 type node struct {
 	host      *target.Host
@@ -47,14 +48,21 @@ type node struct {
 	mu     sync.Mutex
 	status target.Status
 	// waiting has a channel for the result of each request, by its ID. It is empty unless status.IsLeader.
-	waiting map[requestID]chan<- error
+	waiting map[requestID]chan<- outcome
 }
 
-// The lab looks for Hash and AddLearner at run time.
+// The lab looks for these at run time.
 var (
-	_ target.Hasher = (*node)(nil)
-	_ target.Joiner = (*node)(nil)
+	_ target.Hasher      = (*node)(nil)
+	_ target.Joiner      = (*node)(nil)
+	_ target.Transporter = (*node)(nil)
 )
+
+// outcome is the result of a request.
+type outcome struct {
+	index uint64 // of the entry of a put
+	err   error
+}
 
 // requestID ties a committed entry or a confirmed read to its request. It is random, so that it differs
 // between nodes and restarts.
@@ -66,7 +74,7 @@ func startNode(h *target.Host) (target.Node, error) {
 		settings: h.Settings.(*Settings),
 		state:    newStateMachine(),
 		stopped:  make(chan struct{}),
-		waiting:  map[requestID]chan<- error{},
+		waiting:  map[requestID]chan<- outcome{},
 	}
 	cfg, err := n.settings.config()
 	if err != nil {
@@ -80,10 +88,7 @@ func startNode(h *target.Host) (target.Node, error) {
 	cfg.Applied = n.snapshotIndex // the log retains older entries, which the library would deliver again
 	cfg.Logger = &raft.DefaultLogger{Logger: log.New(os.Stderr, fmt.Sprintf("node %d ", h.ID), log.Lmicroseconds)}
 	n.raft = raft.RestartNode(cfg)
-	if n.transport, err = startNetwork(h, n.raft); err != nil {
-		n.raft.Stop()
-		return nil, err
-	}
+	n.transport = startNetwork(h, n.raft)
 	n.connectToLearners()
 
 	ctx, cancel := context.WithCancel(context.Background())
@@ -108,12 +113,22 @@ func (n *node) must(err error) {
 
 // Put implements target.Node.
 func (n *node) Put(ctx context.Context, key, value []byte) error {
+	_, err := n.PutEntry(ctx, key, value)
+	return err
+}
+
+// Transport implements target.Transporter.
+func (n *node) Transport() *transport.Transport { return n.transport.Transport }
+
+// PutEntry implements target.Transporter.
+func (n *node) PutEntry(ctx context.Context, key, value []byte) (index uint64, err error) {
 	size, limit := setting.Size(len(key)+len(value)), n.settings.MaxRequestSize
 	if limit > 0 && size > limit {
-		return target.Permanent(fmt.Errorf(
+		return 0, target.Permanent(fmt.Errorf(
 			"a put of %d bytes, with its key, exceeds max-request-size=%v: raise that, or use smaller values", size, limit))
 	}
-	return n.request(ctx, func(id []byte) error { return n.raft.Propose(ctx, encodePut(id, key, value)) })
+	o := n.request(ctx, func(id []byte) error { return n.raft.Propose(ctx, encodePut(id, key, value)) })
+	return o.index, o.err
 }
 
 // Get implements target.Node with ReadIndex, so it writes nothing to the log.
@@ -132,32 +147,32 @@ func (n *node) Get(ctx context.Context, key []byte) (value []byte, found bool, e
 
 // readIndex returns once the state machine has every write that was committed before the call.
 func (n *node) readIndex(ctx context.Context) error {
-	return n.request(ctx, func(id []byte) error { return n.raft.ReadIndex(ctx, id) })
+	return n.request(ctx, func(id []byte) error { return n.raft.ReadIndex(ctx, id) }).err
 }
 
 // request has submit pass a new ID to the library, and waits until the loop completes that ID.
-func (n *node) request(ctx context.Context, submit func(id []byte) error) error {
+func (n *node) request(ctx context.Context, submit func(id []byte) error) outcome {
 	var id requestID
 	binary.BigEndian.PutUint64(id[:], rand.Uint64()) //nolint:gosec // it is no secret
-	result := make(chan error, 1)
+	result := make(chan outcome, 1)
 	if err := n.register(id, result); err != nil {
-		return err
+		return outcome{err: err}
 	}
 	if err := submit(id[:]); err != nil {
-		n.complete(id, err)
+		n.complete(id, outcome{err: err})
 	}
 	select {
-	case err := <-result:
-		return err
+	case o := <-result:
+		return o
 	case <-ctx.Done():
-		n.complete(id, ctx.Err())
+		n.complete(id, outcome{err: ctx.Err()})
 	case <-n.stopped:
-		n.complete(id, errStopped)
+		n.complete(id, outcome{err: errStopped})
 	}
 	return <-result
 }
 
-func (n *node) register(id requestID, result chan<- error) error {
+func (n *node) register(id requestID, result chan<- outcome) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if !n.status.IsLeader {
@@ -168,11 +183,11 @@ func (n *node) register(id requestID, result chan<- error) error {
 }
 
 // complete ends a request, if it is waiting on this node.
-func (n *node) complete(id requestID, err error) {
+func (n *node) complete(id requestID, o outcome) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if result, ok := n.waiting[id]; ok {
-		result <- err
+		result <- o
 		delete(n.waiting, id)
 	}
 }
@@ -185,7 +200,7 @@ func (n *node) updateStatus(update func(*target.Status)) {
 	update(&n.status)
 	if !n.status.IsLeader {
 		for _, result := range n.waiting {
-			result <- errNotLeader
+			result <- outcome{err: errNotLeader}
 		}
 		clear(n.waiting)
 	}

@@ -50,6 +50,15 @@ func (s *Settings) transportConfig() transport.Config {
 	}.WithDefaults()
 }
 
+func (s *Settings) checkChunkSize() error {
+	cfg := s.transportConfig()
+	if cfg.ChunkSize > cfg.MaxMessageSize && transport.LookupChunking(s.Chunking).UsesChunkSize() {
+		return fmt.Errorf("chunk-size=%v exceeds max-message-size=%v: lower it, or raise the latter",
+			s.ChunkSize, s.MaxMessageSize)
+	}
+	return nil
+}
+
 // appendSize returns the MaxSizePerMsg that the library gets, which chunking=raft lowers to fit a chunk.
 func (s *Settings) appendSize() uint64 {
 	if s.Chunking != transport.ChunkingRaft {
@@ -61,13 +70,8 @@ func (s *Settings) appendSize() uint64 {
 }
 
 // startNetwork starts to pass the messages that the host receives to node, and connects to the host's peers.
-func startNetwork(h *target.Host, node raft.Node) (*network, error) {
-	s := h.Settings.(*Settings)
-	cfg := s.transportConfig()
-	if cfg.ChunkSize > cfg.MaxMessageSize && transport.LookupChunking(s.Chunking).UsesChunkSize() {
-		return nil, fmt.Errorf("chunk-size=%v exceeds max-message-size=%v: lower it, or raise the latter",
-			s.ChunkSize, s.MaxMessageSize)
-	}
+func startNetwork(h *target.Host, node raft.Node) *network {
+	cfg := h.Settings.(*Settings).transportConfig()
 	cfg.Dial = h.Dial
 	cfg.Logger = slog.New(slog.NewTextHandler(os.Stderr, nil)).With("node", h.ID)
 
@@ -82,7 +86,7 @@ func startNetwork(h *target.Host, node raft.Node) (*network, error) {
 		defer close(n.served)
 		_ = n.server.Serve(h.Listener) // it fails only when the host is killed
 	}()
-	return n, nil
+	return n
 }
 
 // addPeer connects to a node, unless it is this one or a peer already.

@@ -123,7 +123,7 @@ func (c *Capture) Collect(ctx context.Context, events []results.Event) *recordin
 	defer cancel()
 	var calls sync.WaitGroup
 	for i, p := range s.parts {
-		if p.node.Local() != nil || !p.node.Exited() { // another process may have the port by now
+		if p.node.Local() != nil || p.node.DebugAddr == "" || !p.node.Exited() { // another process may have the port by now
 			calls.Go(func() { s.parts[i].Recording, _ = c.nodes.StopRecording(ctx, p.node) })
 		}
 	}

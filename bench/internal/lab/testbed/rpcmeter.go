@@ -8,31 +8,47 @@ import (
 	"time"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment/variant"
 	"raftlab/bench/internal/results"
+	"raftlab/internal/instrument"
+	"raftlab/internal/metric"
 	"raftlab/kv/node"
-	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 	"raftlab/transport"
 )
 
-// RPCMeter finds the longest unary RPC between the nodes of raftkv during a window, or during its time
+// RPCMeter finds the longest unary RPC between the nodes during a window, or during its time
 // slices. The nodes time their own RPCs, so no clocks need to agree. A nil meter measures nothing. It is
 // safe for concurrent use.
 type RPCMeter struct {
-	nodes *cluster.Cluster
+	nodes     *cluster.Cluster
+	transport driver.TransportFunc // nil for raftkv
 
 	mu sync.Mutex
-	// first holds each node's status at the start of the period, or nil if it did not respond. A node
+	// first holds each node's report at the start of the period, which is zero if it did not respond. A node
 	// that has started since then has no entry. The map is nil between two periods.
-	first        map[*cluster.Node]*clusterv1.StatusResponse
-	longest      *clusterv1.Span
+	first        map[*cluster.Node]rpcReport
+	longest      metric.Span
 	isIncomplete bool // the RPCs of some node are unknown
 }
 
-// mayUseUnaryRPCs reports whether a cluster needs a meter. The others are spared its requests.
-func mayUseUnaryRPCs(s *variant.Spec) bool {
+// rpcReport is what a node says about its RPCs since some time.
+type rpcReport struct {
+	nodeID       uint64 // 0 if it did not respond
+	nowUnixNanos int64  // on its own clock
+	longest      metric.Span
+}
+
+// newRPCMeter returns nil unless the nodes may send unary RPCs, and can report them. The others are spared its requests.
+func (b *Testbed) newRPCMeter(s *variant.Spec) *RPCMeter {
 	isUnary := func(cfg node.Config) bool { return cfg.PeerTransport == transport.PeerTransportUnary }
-	return s.IsExternal() || slices.ContainsFunc(s.NodeConfigs(), isUnary)
+	isOfRaftkv := s.Driver.Supports.Instrumented && b.Observe != nil &&
+		(s.IsExternal() || slices.ContainsFunc(s.NodeConfigs(), isUnary))
+	isHosted := b.Transport != nil && b.hostedConfig().PeerTransport == transport.PeerTransportUnary
+	if !isOfRaftkv && !isHosted {
+		return nil
+	}
+	return &RPCMeter{nodes: b.Nodes, transport: b.Transport}
 }
 
 // Begin starts a period whose RPCs count.
@@ -43,16 +59,16 @@ func (m *RPCMeter) Begin(ctx context.Context) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	nodes := m.nodes.Nodes()
-	statuses := make([]*clusterv1.StatusResponse, len(nodes))
+	reports := make([]rpcReport, len(nodes))
 	var requests sync.WaitGroup
 	for i, n := range nodes {
-		requests.Go(func() { statuses[i] = m.status(ctx, n, math.MaxInt64) }) // only its clock matters
+		requests.Go(func() { reports[i] = m.report(ctx, n, math.MaxInt64) }) // only its clock matters
 	}
 	requests.Wait()
 
-	m.first = map[*cluster.Node]*clusterv1.StatusResponse{}
+	m.first = map[*cluster.Node]rpcReport{}
 	for i, n := range nodes {
-		m.first[n] = statuses[i]
+		m.first[n] = reports[i]
 	}
 }
 
@@ -70,17 +86,17 @@ func (m *RPCMeter) Collect(ctx context.Context, n *cluster.Node) {
 		return
 	}
 
-	st := m.status(ctx, n, max(1, first.GetActivity().GetNowUnixNanos())) // 1 asks a new node for everything
+	last := m.report(ctx, n, max(1, first.nowUnixNanos)) // 1 asks a new node for everything
 	// An external endpoint may lead to a different node each time.
-	knowsStart := !wasRunning || st.GetNodeId() == first.GetNodeId()
+	knowsStart := !wasRunning || last.nodeID == first.nodeID
 
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	switch rpc := st.GetActivity().GetLongestUnaryRpc(); {
-	case st == nil, !knowsStart:
+	switch {
+	case last.nodeID == 0, !knowsStart:
 		m.isIncomplete = true
-	case rpc.GetDurationNanos() > m.longest.GetDurationNanos():
-		m.longest = rpc
+	case last.longest.Duration > m.longest.Duration:
+		m.longest = last.longest
 	}
 }
 
@@ -107,16 +123,27 @@ func (m *RPCMeter) Longest() (ns int64, doubts results.Doubts) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.longest != nil && (m.longest.GetUnfinished() || m.isIncomplete) {
+	if m.longest.Duration > 0 && (m.longest.Unfinished || m.isIncomplete) {
 		doubts.CensoredMetrics = []string{results.MetricLongestRPC}
 	}
-	return int64(m.longest.GetDurationNanos()), doubts
+	return int64(m.longest.Duration), doubts
 }
 
-// status returns a node's status with its activity since a time on its clock, or nil if it does not respond.
-func (m *RPCMeter) status(ctx context.Context, n *cluster.Node, sinceUnixNanos int64) *clusterv1.StatusResponse {
+// report asks a node for its longest RPC since a time on its clock.
+func (m *RPCMeter) report(ctx context.Context, n *cluster.Node, sinceUnixNanos int64) rpcReport {
+	since := time.Unix(0, sinceUnixNanos)
+	if m.transport != nil {
+		longest, _ := instrument.Of(m.transport(n)).UnaryRPCs.Since(since)
+		return rpcReport{nodeID: n.ID, nowUnixNanos: time.Now().UnixNano(), longest: longest}
+	}
+
 	ctx, cancel := context.WithTimeout(ctx, sampleTimeout)
 	defer cancel()
-	st, _ := m.nodes.StatusWithActivity(ctx, n, time.Unix(0, sinceUnixNanos))
-	return st
+	st, _ := m.nodes.StatusWithActivity(ctx, n, since)
+	rpc := st.GetActivity().GetLongestUnaryRpc()
+	return rpcReport{
+		nodeID:       st.GetNodeId(),
+		nowUnixNanos: st.GetActivity().GetNowUnixNanos(),
+		longest:      metric.Span{Duration: time.Duration(rpc.GetDurationNanos()), Unfinished: rpc.GetUnfinished()},
+	}
 }

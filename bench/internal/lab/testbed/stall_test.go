@@ -52,28 +52,31 @@ func TestStallDetector(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := stallDetector{needsAllPeers: tt.needsAllPeers}
-			require.Nil(t, d.observe(leaderStatus(1, [3]peerState{before, before, before})))
+			require.Nil(t, d.observe(replicationOf(leaderStatus(1, [3]peerState{before, before, before}))))
 			term := uint64(1)
 			if tt.newTerm {
 				term++
 			}
-			assert.Equal(t, tt.stalls, d.observe(leaderStatus(term, tt.peers)) != nil)
+			assert.Equal(t, tt.stalls, d.observe(replicationOf(leaderStatus(term, tt.peers))) != nil)
 		})
 	}
 }
 
 // A lower append-size is a remedy only if no entry can exceed the follower's limit of 1KiB.
 func TestStallSuggestsAppendSize(t *testing.T) {
+	const rejection = "grpc: received message larger than max (1076 vs. 1024)"
 	for leaderLimit, want := range map[string]string{
 		"1KiB": "exceed max-message-size=1KiB; set append-size=512, raise that limit",
 		"4MiB": "exceed max-message-size=1KiB; raise that limit",
 	} {
 		var d stallDetector
-		require.Nil(t, d.observe(leaderStatus(1, [3]peerState{})))
+		require.Nil(t, d.observe(replicationOf(leaderStatus(1, [3]peerState{}))))
 		blocked := leaderStatus(1, [3]peerState{{dropped: 2}, {dropped: 2}})
 		blocked.Config = map[string]string{"max-message-size": leaderLimit, "compression": "none"}
-		stall := d.observe(blocked)
+		blocked.Transport[1].Problem = "message too large: " + rejection + "; raise it"
+		stall := d.observe(replicationOf(blocked))
 		require.NotNil(t, stall)
 		assert.ErrorContains(t, stall, want)
+		assert.ErrorContains(t, stall, `"`+rejection+`"`)
 	}
 }
