@@ -35,15 +35,20 @@ func (n *node) applyConfChange(entry *raftpb.Entry) error {
 	if err := proto.Unmarshal(entry.GetData(), change); err != nil {
 		return err
 	}
-	request := requestID(change.GetContext())
-	n.members = n.raft.ApplyConfChange(change)
-	n.state.addLearner(change.GetNodeId(), string(change.GetContext()[len(request):]))
+	request, id := requestID(change.GetContext()), change.GetNodeId()
+	n.state.addLearner(id, string(change.GetContext()[len(request):]))
+	if !slices.Contains(n.members.GetLearners(), id) { // a repeated proposal can be committed twice
+		n.members = proto.CloneOf(n.members)
+		n.members.Learners = append(n.members.Learners, id)
+	}
 
-	// A node ignores a snapshot that does not list it, so none may be sent before this one: pitfall 18.
+	// A node ignores a snapshot that does not list it, so there must be one before the library knows the
+	// node: pitfall 18.
 	if err := n.takeSnapshot(entry.GetIndex()); err != nil {
 		return err
 	}
 	n.connectToLearners()
+	n.raft.ApplyConfChange(change)
 	n.complete(request, outcome{})
 	return nil
 }

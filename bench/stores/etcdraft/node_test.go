@@ -2,6 +2,7 @@ package etcdraft
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"sync"
 	"testing"
@@ -12,6 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
+
+	"raftlab/transport"
 )
 
 // forBothLoops runs a test without and with AsyncStorageWrites, on a cluster whose nodes have not started.
@@ -126,6 +129,12 @@ func TestStoppedNodeRejectsRequests(t *testing.T) {
 	}, "inflight-read-rounds=1")
 }
 
+func hasPeer(h, peer *testHost) bool {
+	synctest.Wait()
+	want := transport.Peer{ID: uint64(peer.ID), Address: address(peer.ID)}
+	return slices.Contains(h.node.transport.peers, want)
+}
+
 // No voter has the learner in Host.Peers, so they must remember its address.
 func TestLearnerSurvivesRestartsAndSnapshots(t *testing.T) {
 	forBothLoops(t, 3, func(t *testing.T, c *testCluster) {
@@ -148,6 +157,7 @@ func TestLearnerSurvivesRestartsAndSnapshots(t *testing.T) {
 		c.start(learner, absent)
 		c.awaitValue(learner, "compacted", "19")
 		c.awaitValue(absent, "compacted", "19")
+		assert.True(t, hasPeer(absent, learner))
 
 		c.await("a leadership transfer", func() bool {
 			leader := c.leader()
@@ -159,6 +169,7 @@ func TestLearnerSurvivesRestartsAndSnapshots(t *testing.T) {
 
 		c.stop(c.hosts...)
 		c.start(c.hosts...)
+		assert.True(t, hasPeer(absent, learner))
 		c.put("after", "restart")
 		c.awaitValue(learner, "after", "restart")
 		assert.Contains(t, c.leader().node.raft.Status().Config.Learners, uint64(learner.ID))
