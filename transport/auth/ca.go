@@ -145,8 +145,7 @@ func (ca *CA) Issue(subject Identity, hosts []string, validity time.Duration) (F
 // holds, by node ID, so that the certificates can be renewed. It considers the files node*.crt that
 // are named after their subject, and fails if one of them is unreadable or malformed.
 func (ca *CA) NodeHosts() (map[uint64][]string, error) {
-	dir := os.DirFS(ca.dir)
-	names, err := fs.Glob(dir, "node*.crt")
+	names, err := fs.Glob(os.DirFS(ca.dir), "node*.crt")
 	if err != nil {
 		return nil, err
 	}
@@ -154,7 +153,7 @@ func (ca *CA) NodeHosts() (map[uint64][]string, error) {
 	hostsByNode := map[uint64][]string{}
 	for _, name := range names {
 		path := filepath.Join(ca.dir, name)
-		content, err := fs.ReadFile(dir, name)
+		content, err := textfile.ReadFile(path)
 		if err != nil {
 			return nil, err
 		}

@@ -21,7 +21,8 @@ func TestFilesThatWindowsHasSaved(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			ca := newCA(t)
 			files := ca.issue(t, Identity{Name: "app"}, day)
-			for _, path := range []string{files.Cert, files.Key, files.CA, filepath.Join(ca.dir, "ca.key")} {
+			node := ca.issue(t, Identity{Name: "node1", NodeID: 1}, day)
+			for _, path := range []string{files.Cert, files.Key, files.CA, node.Cert, filepath.Join(ca.dir, "ca.key")} {
 				text, err := os.ReadFile(path)
 				require.NoError(t, err)
 				text, err = saveAs.NewEncoder().Bytes(bytes.ReplaceAll(text, []byte("\n"), []byte("\r\n")))
@@ -33,6 +34,9 @@ func TestFilesThatWindowsHasSaved(t *testing.T) {
 			reopened, err := OpenCA(ca.dir)
 			require.NoError(t, err)
 			assert.True(t, reopened.certificate.Equal(ca.certificate))
+			hosts, err := reopened.NodeHosts()
+			require.NoError(t, err)
+			assert.Len(t, hosts, 1)
 		})
 	}
 }
