@@ -55,16 +55,18 @@ var sizeSpellings = map[string]float64{
 
 // ParseSize parses a decimal number with an optional unit, such as 512, 64KiB, 1.5 MiB, 4Mi or 200mb. The
 // units are B, the binary units KiB, MiB and GiB (or Ki, Mi and Gi), and the decimal units kB, MB and GB, in
-// upper or lower case. A fraction of a byte is rounded down.
+// upper or lower case. A multiple of a larger unit is rounded down to whole bytes.
 //
-// ParseSize returns an error if the size is malformed, negative or larger than 2^62 bytes.
+// ParseSize returns an error if the size is malformed, negative or larger than 2^62 bytes. It also rejects a number of
+// bytes with a fraction, because 1.024 may mean 1024.
 func ParseSize(s string) (Size, error) {
 	number := strings.TrimRightFunc(s, unicode.IsLetter)
 	multiplier, isUnit := sizeSpellings[strings.ToLower(s[len(number):])]
 	x, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
 	bytes := x * multiplier
 	inRange := bytes >= 0 && bytes <= math.MaxInt64/2 // false for NaN
-	if err != nil || !isUnit || !inRange {
+	isFractionOfByte := multiplier == 1 && strings.Contains(number, ".") && !strings.ContainsAny(number, "eE")
+	if err != nil || !isUnit || !inRange || isFractionOfByte {
 		return 0, fmt.Errorf("%q is not a size such as 512, 64KiB or 4MiB", s)
 	}
 	return Size(bytes), nil

@@ -54,3 +54,10 @@ func TestDurationsAsPeopleTypeThem(t *testing.T) {
 		assert.Error(t, err, text)
 	}
 }
+
+func TestFractionOfAByteIsRejected(t *testing.T) {
+	for _, text := range []string{"1.024", "1.000", "2.5B"} {
+		_, err := ParseSize(text)
+		assert.Error(t, err, text)
+	}
+}
