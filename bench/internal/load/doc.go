@@ -133,5 +133,5 @@
 // If an operation outlasts the window, its share says little, because it includes its wait in a queue. Only the
 // other responses of its class show how fast that queue moves, so the throughput is unknown unless the window
 // has at least two of them. It is also unknown if the target has limited it, and the mean size of the window's
-// values differs twofold from that of the load.
+// values differs by more than a quarter from that of the load.
 package load

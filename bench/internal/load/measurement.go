@@ -202,9 +202,9 @@ func (r *Measurement) perSecond(work float64) float64 {
 }
 
 // missesSizeMix reports whether the target has limited the throughput of a window whose values were,
-// by chance, far smaller or larger than those of the load. That throughput belongs to another load.
+// by chance, clearly smaller or larger than those of the load. That throughput belongs to another load.
 func (r *Measurement) missesSizeMix() bool {
-	const maxSizeFactor = 2
+	const maxSizeFactor = 1.25
 	c := &r.Plan.Config
 	offered := float64(r.Operations + r.Errors + r.Unfinished + r.Backlog)
 	keptUp := c.isOpenLoop() && rateTolerance*r.operationsDone() >= offered

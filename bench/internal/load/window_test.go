@@ -145,7 +145,7 @@ func TestShortWindowDoesNotExceedTheLink(t *testing.T) {
 		withheld[r.ThroughputUnknown]++
 		assert.LessOrEqual(t, r.BytesPerSecond(), 1e6*(1+delay.Seconds()/c.Duration.Seconds()), "seed %d", seed)
 	}
-	assert.Greater(t, withheld[false], withheld[true], "most windows have a throughput")
+	assert.Greater(t, 2*withheld[false], withheld[true], "so few windows have a throughput that the test shows nothing")
 }
 
 // Small puts overtake the large ones, which take at least 1 s.

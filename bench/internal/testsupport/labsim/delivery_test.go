@@ -85,7 +85,8 @@ func TestLawOfDelivery(t *testing.T) {
 			assert.True(t, trial.Overloaded || trial.Inconclusive, "the rate is sustained")
 		}
 		if !trial.HasThroughput() {
-			assert.Less(t, l.rarestShare*l.bandwidth/l.meanSize*trial.WindowS, 8.0, "the window has room for a whole block")
+			// With 150 of the largest values, a quarter is three standard deviations even for independent draws.
+			assert.Less(t, l.rarestShare*l.bandwidth/l.meanSize*trial.WindowS, 150.0, "the window is long enough")
 			assert.NotRegexp(t, throughputLine, o.report())
 			return
 		}
@@ -103,9 +104,9 @@ func (l mixedLoad) checkSizes(t *testing.T, trial *results.Trial) {
 	if done := trial.OpsPerS * trial.WindowS; done*l.rarestShare >= 50 {
 		assert.InEpsilon(t, l.meanSize, trial.BytesPerS/trial.OpsPerS, 0.33, "the mean size")
 	}
-	// A shorter window may have half of their share before it loses its throughput.
+	// A shorter window may miss their share by a quarter before it loses its throughput.
 	if trial.FellBehind() || l.rate == 0 {
-		assert.LessOrEqual(t, trial.OpsPerS*l.meanSize, 2*trial.BytesPerS)
+		assert.LessOrEqual(t, trial.OpsPerS*l.meanSize, 1.25*trial.BytesPerS)
 	}
 }
 
