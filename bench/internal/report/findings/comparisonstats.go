@@ -27,7 +27,7 @@ func comparisonStats(r *report.Report) doc.Stats {
 
 	var list doc.Stats
 	for i := range all {
-		limit := statsPerRow / len(all)
+		limit := max(1, statsPerRow/len(all))
 		if compares(all[i]) {
 			limit = max(limit, 2) // a value and its change
 		}

@@ -63,6 +63,7 @@ func qualify(r *report.Report, result *answer.Result, text string) doc.Conclusio
 
 func concludeNoData(r *report.Report, result *answer.Result) string {
 	quantity := results.MetricByKey(result.Metric).Quantity
+	asked := r.Run.Experiment.Metric
 	switch {
 	case result.Measured == 0:
 		return "Nothing was measured: there are no valid trials."
@@ -70,6 +71,8 @@ func concludeNoData(r *report.Report, result *answer.Result) string {
 		return "No variant handles this load."
 	case slices.ContainsFunc(result.Variants(), func(id string) bool { return r.Variant(id).NotBehind }):
 		return "The node was not behind, so there is no catch-up to compare."
+	case asked != result.Metric && results.IsLatency(asked): // the checks say why another metric stands in for it
+		quantity = results.MetricByKey(asked).Quantity
 	case results.IsLatency(result.Metric):
 		return fmt.Sprintf("No variant has a value for %s: too many operations failed.", quantity)
 	}
