@@ -26,7 +26,7 @@ func TestDiskTailChangesComparisons(t *testing.T) {
 			metric: results.MetricP99,
 			load:   "--preset hashicorp-raft --rate 500 --disk-delay 4ms --link-delay 500us --warmup 100ms",
 			from:   "--inflight-messages 2", to: "--inflight-messages 128",
-			constant: "-d 500ms", wantConstant: interval{lo: 0.95, hi: 1.05},
+			constant: "-d 2500ms", wantConstant: interval{lo: 0.95, hi: 1.05},
 			tail: "-d 4s --disk-delay-p99 13200us", wantTail: interval{lo: 1.15, hi: 4},
 		},
 		"pipelining gains less": {

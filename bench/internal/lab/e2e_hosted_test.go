@@ -320,7 +320,7 @@ func TestFollowerThatMissedNothingWasNotBehind(t *testing.T) {
 		run, _, err := tryExecute(t, hostedExperiment(events+settings, ""), func(*options) {})
 		require.NoError(t, err, settings)
 		trial := run.Trials[0]
-		assert.Equal(t, results.OutcomeOK, trial.Outcome, "%s: %s", settings, trial.Problem)
+		assert.True(t, succeeded(&trial), "%s: %s", settings, trial.Problem)
 		assert.Equal(t, results.NotBehind, trial.CatchUpSource, settings)
 		assert.Zero(t, trial.CatchUpS, settings)
 		assert.Positive(t, trial.Operations, settings)
