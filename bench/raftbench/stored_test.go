@@ -169,3 +169,22 @@ func TestStoredExperimentAndPresetKeepTheirMeaning(t *testing.T) {
 	assert.Equal(t, stored.Experiment.DurationS, e.Measure.Duration.Seconds())
 	assert.Equal(t, stored.Experiment.Repetitions, e.Measure.Repetitions)
 }
+
+// The settings are the same, but the load is not.
+func TestStoredMixedLoadIsNotComparedWithANewOne(t *testing.T) {
+	chdirToStoredFiles(t)
+	for name, isComparable := range map[string]bool{"load": true, "mix": false, "large": false} {
+		stored, later := filepath.Join(runsRoot, name), filepath.Join(t.TempDir(), "run")
+		run, err := rundir.Read(stored)
+		require.NoError(t, err)
+		run.LoadVersion = results.LoadVersion
+		dir, err := rundir.Create(later)
+		require.NoError(t, err)
+		require.NoError(t, dir.WriteRun(run))
+		dir.Close()
+
+		code, _, stderr := raftbench(t.Context(), "compare", stored, later)
+		assert.Equal(t, isComparable, code == exitDone, stderr)
+		assert.Equal(t, !isComparable, strings.Contains(unwrap(stderr), "the version of the generator"), stderr)
+	}
+}

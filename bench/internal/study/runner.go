@@ -52,7 +52,8 @@ type Store interface {
 // seed and its environment.
 func NewRun(e *experiment.Experiment, m *experiment.Matrix) *results.Run {
 	return &results.Run{
-		Schema: results.Schema,
+		Schema:      results.Schema,
+		LoadVersion: results.LoadVersion,
 		Experiment: results.ExperimentInfo{
 			Name:          e.Name,
 			Question:      e.Question,

@@ -5,6 +5,8 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
+	"strconv"
+	"strings"
 
 	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/report"
@@ -32,6 +34,12 @@ func (v variant) field(name string) param.Field {
 func (v variant) hasRecorded(key string) bool {
 	_, recorded := v.Variant.Config[setting.NameOf(key)]
 	return recorded
+}
+
+// hasMixedLoad reports whether the operations of the variant depend on [results.LoadVersion].
+func (v variant) hasMixedLoad() bool {
+	isMixedOpenLoop := v.Variant.Rate() > 0 && v.Variant.Has(param.OpMixed)
+	return isMixedOpenLoop || strings.Contains(v.field(param.ValueSize.Name).Value, "+")
 }
 
 // variants returns all variants but the A/A controls.
@@ -107,6 +115,10 @@ func newPair(a, b variant, sameExperiment bool) pair {
 		if slices.Contains(axes, name) && !sameName || isWorkload && !sameExperiment {
 			p.obstacles = append(p.obstacles, d)
 		}
+	}
+	if va, vb := a.report.Run.LoadVersion, b.report.Run.LoadVersion; va != vb && a.hasMixedLoad() {
+		p.obstacles = append(p.obstacles,
+			difference{name: "the version of the generator of a mixed load", a: strconv.Itoa(va), b: strconv.Itoa(vb)})
 	}
 	if len(axes) > 0 {
 		p.name = phrase.OrBaseline(param.Select(p.params(), axes...).Flags())
