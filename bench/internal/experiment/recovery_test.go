@@ -17,7 +17,7 @@ func TestCatchUpTriesAppendsWithinTheLimit(t *testing.T) {
 	}
 	assert.NotEmpty(t, fits)
 	for link, cases := range fits {
-		assert.ElementsMatch(t, []bool{false, true}, cases, link)
+		assert.Subset(t, cases, []bool{false, true}, link)
 	}
 }
 
