@@ -24,8 +24,9 @@ func TestDiskTailChangesComparisons(t *testing.T) {
 	for name, c := range testutil.OnlyIfShort(t, map[string]comparison{
 		"a deep pipeline raises the p99 of a serial loop": {
 			metric: results.MetricP99,
-			load:   "--preset hashicorp-raft --rate 500 --disk-delay 4ms --link-delay 500us --warmup 100ms",
-			from:   "--inflight-messages 2", to: "--inflight-messages 128",
+			load: "--preset " + savedPreset("hashicorp-raft") +
+				" --rate 500 --disk-delay 4ms --link-delay 500us --warmup 100ms",
+			from: "--inflight-messages 2", to: "--inflight-messages 128",
 			constant: "-d 2500ms", wantConstant: interval{lo: 0.95, hi: 1.05},
 			tail: "-d 4s --disk-delay-p99 13200us", wantTail: interval{lo: 1.15, hi: 4},
 		},

@@ -21,6 +21,7 @@ func newPeerServer() *grpc.Server {
 
 func newRaftNode(config raft.Config) (*raft.RawNode, error) {
 	config.MaxSizePerMsg = maxAppendSize
+	config.MaxCommittedSizePerReady = 64 << 20 // it would default to MaxSizePerMsg
 	return raft.NewRawNode(&config)
 }
 

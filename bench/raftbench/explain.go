@@ -5,9 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"path/filepath"
 	"slices"
 
+	"github.com/spf13/cobra"
+
+	"raftlab/bench/internal/command/resolve"
 	"raftlab/bench/internal/lab/child"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
@@ -15,6 +19,7 @@ import (
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/rundir"
 	"raftlab/bench/internal/study"
+	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/study/explain"
 	"raftlab/internal/humanize"
 )
@@ -27,11 +32,7 @@ const explainUsage = "print at once what limits the load by arithmetic, for a st
 // explain is [preparedRun.measure] for --explain. It prints the arithmetic, screens changes, and compares the best.
 // Whatever ends it early, the record has what is known by then.
 func (p *preparedRun) explain(ctx context.Context, progress *progressPrinter) (*results.Run, error) {
-	arithmetic := doc.Document{Sections: []doc.Section{findings.ArithmeticSection(p.record.Unfinished(nil))}}
-	if arithmetic.Text() != "" {
-		_ = arithmetic.WriteText(progress.out) // like all progress, it must not stop the run
-		progress.Notify("")
-	}
+	printArithmetic(progress.out, p.record)
 
 	var run *results.Run
 	err := p.screen(ctx, progress)
@@ -50,6 +51,27 @@ func (p *preparedRun) explain(ctx context.Context, progress *progressPrinter) (*
 		err = study.Exitf(exitInconclusive, "%w", err)
 	}
 	return run, err
+}
+
+// refuseImitatedRecovery prints the arithmetic and returns an error if a run has a [resolve.RecoveryRefusal].
+func (f *runFlags) refuseImitatedRecovery(cmd *cobra.Command, x *expansion) error {
+	refusal := resolve.RecoveryRefusal(f.newRequest(cmd, x.name), x.matrix)
+	if refusal == "" {
+		return nil
+	}
+	run := f.newRun(cmd, x.name, x.experiment, x.matrix)
+	record := explain.NewRecord(study.NewRunner(all.For(run), run, x.experiment, x.matrix))
+	printArithmetic(cmd.ErrOrStderr(), record)
+	return study.Exitf(exitInconclusive, "%s", refusal)
+}
+
+// printArithmetic prints what a record knows before any trial. Like all progress, it must not stop a run.
+func printArithmetic(w io.Writer, record *explain.Record) {
+	arithmetic := doc.Document{Sections: []doc.Section{findings.ArithmeticSection(record.Unfinished(nil))}}
+	if arithmetic.Text() != "" {
+		_ = arithmetic.WriteText(w)
+		_, _ = fmt.Fprintln(w)
+	}
 }
 
 // screen replaces the prepared load with the comparison of the changes that promise to help it. Each round

@@ -30,12 +30,13 @@ func TestExplainNamesTheKnownRemedy(t *testing.T) {
 		},
 		"a slow disk": {
 			flags: "--preset etcd --preset one-data-center --disk-delay 20ms -c 16 --keys 10",
-			want:  `No option was shown to help, but hardware with disk-delay=10ms .* design batching=adaptive`,
+			want:  `No option was shown to help, but hardware with disk-delay=10ms`,
 		},
 		"an oversized append": {
-			flags:  "--preset openraft-0.9 --preset one-data-center --value-size 32KiB --keys 160 --rate 20 --warmup 100ms",
+			flags: "--preset hashicorp-raft --set transport=grpc --preset one-data-center --value-size 128KiB --keys 70 " +
+				"--rate 20 --warmup 100ms",
 			events: "join at 100ms",
-			want:   `The load fails as it is, but works with [^.]*max_payload_entries=75`,
+			want:   `The load fails as it is, but works with [^.]*MaxAppendEntries=16`,
 		},
 		"appends above a low limit": {
 			flags: "--chunking none --max-message-size 8KiB --append-size 32KiB --value-size 2KiB -c 8 --link-delay 5ms " +
@@ -81,9 +82,9 @@ func TestExplainNamesTheKnownRemedy(t *testing.T) {
 		},
 		"endless snapshots": {
 			flags: "--preset hashicorp-raft --link-bandwidth 200kB/s --value-size 10kB --keys 30 --rate 5 " +
-				"--log-retention 30kB --warmup 100ms",
+				"--set TrailingLogs=3 --set SnapshotThreshold=1 --set SnapshotInterval=100ms --warmup 100ms",
 			events: "reconnect at 100ms",
-			want:   `=> [^.]*(Raise|works with) TrailingLogs`,
+			want:   `=> [^.]*(Raise|works with) (TrailingLogs|Snapshot)`,
 		},
 		"followers that sync each append": {
 			flags: "--preset ratis --link-delay 2ms --disk-delay 100ms -c 64 --keys 10 --warmup 3s -d 4s",

@@ -19,7 +19,7 @@ import (
 // expandWith expands an experiment file with the given body and flags.
 func expandWith(t *testing.T, body, flags string) (*experiment.Experiment, *experiment.Matrix, error) {
 	t.Helper()
-	f := &runFlags{targets: experiment.NewRegistry()}
+	f := &runFlags{targets: withLibraries()}
 	require.NoError(t, f.targets.AddSystem(fakestore.Stub("etcd", nil)))
 	cmd := f.command()
 	require.NoError(t, cmd.ParseFlags(strings.Fields(flags)))
@@ -91,7 +91,7 @@ func TestQuestionNamesWhatFlagsCompare(t *testing.T) {
 		"--vary target=raftkv,etcd":   "How do raftkv and etcd compare in throughput and latency?",
 		"--set target=etcd -c 1,4":    "How do the throughput and latency of etcd depend on clients?",
 	} {
-		f := &runFlags{targets: experiment.NewRegistry()}
+		f := &runFlags{targets: withLibraries()}
 		require.NoError(t, f.targets.AddSystem(fakestore.Stub("etcd", nil)))
 		cmd := f.command()
 		require.NoError(t, cmd.ParseFlags(strings.Fields(flags)))

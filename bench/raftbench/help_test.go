@@ -39,7 +39,7 @@ func exampleCommands(cmd *cobra.Command) [][]string {
 }
 
 func TestEveryCommandHasHelp(t *testing.T) {
-	root := newRootCommand("mybench", experiment.NewRegistry())
+	root := newRootCommand("mybench", withLibraries())
 	for _, cmd := range slices.Concat(root.Commands(), []*cobra.Command{root}) {
 		t.Run(cmd.Name(), func(t *testing.T) {
 			assert.NotEmpty(t, cmd.Short)
@@ -55,7 +55,7 @@ func TestEveryCommandHasHelp(t *testing.T) {
 }
 
 func TestEveryFlagIsInAGroup(t *testing.T) {
-	assert.NoError(t, cli.CheckFlagGroups(newRootCommand("raftbench", experiment.NewRegistry())))
+	assert.NoError(t, cli.CheckFlagGroups(newRootCommand("raftbench", withLibraries())))
 }
 
 func TestEveryExperimentIsInAGroup(t *testing.T) {
@@ -73,7 +73,7 @@ func TestEveryExperimentIsInAGroup(t *testing.T) {
 
 func TestHelpFitsAScreen(t *testing.T) {
 	const maxLines = 60
-	for _, cmd := range newRootCommand("raftbench", experiment.NewRegistry()).Commands() {
+	for _, cmd := range newRootCommand("raftbench", withLibraries()).Commands() {
 		_, short, _ := raftbench(t.Context(), cmd.Name(), "--help")
 		_, full, _ := raftbench(t.Context(), "help", cmd.Name())
 		assert.LessOrEqual(t, strings.Count(short, "\n"), maxLines, short)
@@ -87,8 +87,8 @@ var settingsPointer = regexp.MustCompile(`; "([^"]+)" lists them.*`)
 // The full help describes only the settings that the short one names. Every flag that it leaves out is listed by
 // the command that both of them name.
 func TestHelpPointsToTheSettings(t *testing.T) {
-	settings := new(experiment.DefaultSettings(experiment.NewRegistry())).All()
-	for _, cmd := range newRootCommand("raftbench", experiment.NewRegistry()).Commands() {
+	settings := new(experiment.DefaultSettings(withLibraries())).All()
+	for _, cmd := range newRootCommand("raftbench", withLibraries()).Commands() {
 		t.Run(cmd.Name(), func(t *testing.T) {
 			_, short, _ := raftbench(t.Context(), cmd.Name(), "--help")
 			_, full, _ := raftbench(t.Context(), "help", cmd.Name())
@@ -178,7 +178,7 @@ func defaultsInHelp(t *testing.T, args ...string) map[string]string {
 }
 
 func TestEveryFlagShowsItsDefault(t *testing.T) {
-	for _, cmd := range newRootCommand("raftbench", experiment.NewRegistry()).Commands() {
+	for _, cmd := range newRootCommand("raftbench", withLibraries()).Commands() {
 		assert.Subset(t, defaultsInHelp(t, "help", cmd.Name()), defaultsInHelp(t, cmd.Name(), "--help"))
 	}
 	short := defaultsInHelp(t, "run", "--help")
@@ -190,7 +190,7 @@ func TestDefaultsInHelpAreTrue(t *testing.T) {
 	used := firstVariant(t, experiment.PlainLoad, "").Config
 	simulated := firstVariant(t, experiment.PlainLoad, "--topology simulated --storage wal").Config
 	used["cores"], used["disk-delay"] = simulated["cores"], simulated["disk-delay"]
-	e, err := experiment.Load(experiment.PlainLoad, experiment.NewRegistry())
+	e, err := experiment.Load(experiment.PlainLoad, withLibraries())
 	require.NoError(t, err)
 	for _, s := range setting.List(&e.Measure) {
 		used[s.Name] = s.String()
@@ -198,7 +198,7 @@ func TestDefaultsInHelpAreTrue(t *testing.T) {
 
 	inWords := []string{"rate", "conns", "server-bin", "memory-limit", "profile-duration"}
 	defaults := defaultsInHelp(t, "help", "run")
-	for _, s := range new(experiment.DefaultSettings(experiment.NewRegistry())).All() {
+	for _, s := range new(experiment.DefaultSettings(withLibraries())).All() {
 		if note := defaultNote.FindStringSubmatch(s.Usage); note != nil {
 			defaults[s.Name] = note[1]
 		}
@@ -213,11 +213,11 @@ func TestDefaultsInHelpAreTrue(t *testing.T) {
 // requireValid checks a command line without running it.
 func requireValid(t *testing.T, args []string) {
 	t.Helper()
-	cmd, rest, err := newRootCommand("raftbench", experiment.NewRegistry()).Find(args)
+	cmd, rest, err := newRootCommand("raftbench", withLibraries()).Find(args)
 	require.NoError(t, err, "%q", args)
 	require.True(t, cmd.HasParent(), "%q names no command", args)
 
-	flags := runFlags{targets: experiment.NewRegistry()}
+	flags := runFlags{targets: withLibraries()}
 	isRun := cmd.Name() == "run"
 	if isRun {
 		root := &cobra.Command{}

@@ -2,6 +2,7 @@ package raftbench
 
 import (
 	"encoding/json"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -13,8 +14,8 @@ import (
 	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/command/resolve"
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/experiment/arithmetic"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/study"
 	"raftlab/internal/testutil"
 )
 
@@ -31,19 +32,141 @@ func simulateMetric(t *testing.T, metric, flags string) float64 {
 	return summary.Variants[0].Metrics[metric].Center
 }
 
-// The puts keep every disk busy. A get waits for half a ReadIndex round on average, and then for its own.
-// A round takes one to three fsyncs, depending on how those of the nodes overlap.
-func TestGetsWaitForFsyncsWithEtcdPreset(t *testing.T) {
+// In these loads, raftkv with the same limits would be up to five times as fast.
+func TestPresetsRunTheirLibraries(t *testing.T) {
 	testutil.SkipIfRace(t, onlyChecksConclusions)
-	const (
-		fsync  = float64(100 * time.Millisecond)
-		getP50 = "get-" + results.MetricP50
-		load   = "--preset etcd --disk-delay 100ms --op mixed --read-ratio 0.67 --keys 1 --rate 60 --warmup 1s -d 5s"
-	)
-	fsyncs := simulateMetric(t, getP50, load) / fsync
-	assert.Greater(t, fsyncs, 1.0)
-	assert.Less(t, fsyncs, 2*3.0)
-	assert.Less(t, simulateMetric(t, getP50, load+" --raft-loop async")/fsync, 0.1)
+	const load = " --keys 10 --disk-delay 10ms --link-delay 500us -c 256 -d 500ms --warmup 200ms"
+	const fsync = 0.010
+	cases := map[string]float64{
+		"etcd-raft --value-size 1KiB --set MaxSizePerMsg=16KiB": 15 / fsync, // MaxCommittedSizePerReady follows it
+		"etcd-raft --value-size 64KiB":                          15 / fsync,
+		"etcd --value-size 64KiB":                               15 / fsync,
+		"hashicorp-raft --set MaxAppendEntries=8":               8 / fsync,
+	}
+	for flags, want := range cases {
+		if testing.Short() && strings.Contains(flags, "64KiB") {
+			continue
+		}
+		assert.InEpsilon(t, want, simulateMetric(t, results.MetricThroughput, "--preset "+flags+load), 0.15, flags)
+
+		m := expandRequest(t, parseRequest(t, strings.Fields("--preset "+flags+load)...))
+		require.True(t, m.Variants[0].Hosted && m.Variants[0].IsSimulated(), flags)
+		lowest := arithmetic.Of(m.Variants[0].Spec()).Ceilings[0]
+		assert.InEpsilon(t, want, lowest.OpsPerS, 0.01, flags)
+		assert.Contains(t, []string{"MaxCommittedSizePerReady", "MaxAppendEntries"}, lowest.Setting, flags)
+	}
+}
+
+// No ceiling of a library has the name of a limit that only raftkv has.
+func TestArithmeticNamesOnlyTheOptionsOfALibrary(t *testing.T) {
+	for flags, want := range map[string]string{
+		"hashicorp-raft":                          "MaxAppendEntries MaxRPCsInFlight",
+		"hashicorp-raft --set transport=grpc":     "MaxAppendEntries",
+		"etcd-raft":                               "MaxCommittedSizePerReady MaxInflightMsgs",
+		"etcd-raft --set AsyncStorageWrites=true": "MaxInflightMsgs",
+		"etcd-raft --inflight-bytes 2MiB":         "MaxCommittedSizePerReady MaxInflightBytes MaxInflightMsgs",
+		"etcd-raft --grpc-window 1MiB":            "MaxCommittedSizePerReady MaxInflightMsgs grpc-window",
+	} {
+		m := expandRequest(t, parseRequest(t, strings.Fields("--link-delay 5ms --tcp-buffer 0 --rate 9 --preset "+flags)...))
+		var names []string
+		for _, c := range arithmetic.Of(m.Variants[0].Spec()).Ceilings {
+			names = append(names, c.Setting)
+		}
+		assert.ElementsMatch(t, strings.Fields(want), names, flags)
+	}
+}
+
+func TestEveryNameOfAnOptionIsPrintedAsTheLibrarys(t *testing.T) {
+	for _, tt := range []struct{ file, flags string }{
+		{flags: "--preset etcd-raft --vary MaxSizePerMsg=4KiB,8KiB"},
+		{flags: "--preset etcd --vary max-size-per-msg=4KiB,8KiB"},
+		{flags: "--preset etcd-raft --MaxSizePerMsg 4KiB,8KiB"},
+		{flags: "--append-size 4KiB,8KiB --target etcd-raft"},
+		{file: "vary: {MaxSizePerMsg: [4KiB, 8KiB]}", flags: "--preset etcd-raft"},
+		{file: "fixed: {target: etcd-raft}\nvary: {append-size: [8KiB, 4KiB]}\nbaseline: {append-size: 4KiB}"},
+	} {
+		_, m, err := expandWith(t, tt.file, tt.flags)
+		require.NoError(t, err, tt)
+		assert.Equal(t, []string{"MaxSizePerMsg"}, m.Axes, tt)
+		assert.Equal(t, "MaxSizePerMsg=4KiB", m.Variant(m.Design.Groups[0].Baseline).Name, tt)
+		assert.NotContains(t, m.Variants[0].Config, "append-size", tt)
+	}
+}
+
+// The libraries share the names of some settings with raftkv, but have other defaults and values.
+func TestLibrariesDoNotAffectARunOfRaftkv(t *testing.T) {
+	for _, flags := range []string{"chunking", "catch-up", "--chunking fragment --chunk-size 1024KiB --tick 50ms"} {
+		r := parseRequest(t, strings.Fields(flags)...)
+		_, want, err := resolve.Request(r, experiment.NewRegistry())
+		require.NoError(t, err)
+		got := expandRequest(t, r)
+		assert.Equal(t, asJSON(t, want.Variants), asJSON(t, got.Variants), flags)
+		assert.Equal(t, want.BuiltIn(), got.BuiltIn(), flags)
+	}
+}
+
+func TestErrorsOfLibraryPresets(t *testing.T) {
+	for flags, want := range map[string]string{
+		"hashicorp-raft --append-count 2048":                    "MaxAppendEntries=2048 exceeds the maximum 1024",
+		"hashicorp-raft --set MaxAppendEntrys=8":                "did you mean MaxAppendEntries?",
+		"hashicorp-raft --max-message-size 1MiB":                "has no effect without transport=grpc",
+		"etcd-raft --append-size 1KiB --set MaxSizePerMsg=2KiB": "because both set MaxSizePerMsg",
+		"etcd-raft --inflight-bytes 1KiB":                       "MaxInflightBytes=1KiB is below MaxSizePerMsg=1MiB",
+		"etcd-raft --set MaxAppendEntries=8":                    "has no effect without target=hashicorp",
+		"hashicorp-raft --raft-loop async":                      "applies only to raftkv",
+	} {
+		_, _, err := expandWith(t, "", "--preset "+flags)
+		assert.ErrorContains(t, err, want, flags)
+	}
+
+	code, _, stderr := raftbench(t.Context(), "cluster", "--preset", "etcd-raft")
+	assert.Equal(t, exitUsage, code)
+	assert.Contains(t, stderr, "starts only raftkv")
+
+	_, err := experiment.LoadPreset("etcd-raft", experiment.NewRegistry())
+	assert.ErrorContains(t, err, `this program has no target "etcd-raft"`)
+}
+
+func TestErrorGivesTheFlagsThatMakeRaftkvResembleALibrary(t *testing.T) {
+	for preset, loop := range map[string]string{"hashicorp-raft": "serial", "etcd-raft": "blocking", "etcd": "blocking"} {
+		for _, wanted := range []string{"--batching linger", "--chunking paced"} {
+			_, _, err := expandWith(t, "", "--preset "+preset+" "+wanted)
+			require.Error(t, err)
+			_, flags, ok := strings.Cut(err.Error(), "in place of the preset or the target: ")
+			require.True(t, ok, err)
+			_, m, err := expandWith(t, "", flags+" "+wanted)
+			require.NoError(t, err, flags)
+			assert.Equal(t, loop, m.Variants[0].Spec().Node.RaftLoop, flags)
+		}
+	}
+}
+
+func TestSavedPresetsStillRunRaftkv(t *testing.T) {
+	for name, loop := range map[string]string{"hashicorp-raft": "serial", "etcd-raft": "blocking", "etcd": "blocking"} {
+		v := expandRequest(t, parseRequest(t, "--preset", savedPreset(name))).Variants[0]
+		assert.True(t, v.IsRaftkv(), name)
+		assert.Equal(t, loop, v.Spec().Node.RaftLoop, name)
+	}
+}
+
+// hashicorp/raft counts the responses to earlier heartbeats.
+func TestGetsThatSkipTheRoundTripAreNotRanked(t *testing.T) {
+	for flags, isRanked := range map[string]bool{
+		"--op get --link-delay 5ms":              false,
+		"--op mixed --link-delay 5ms":            false,
+		"--op put --link-delay 5ms":              true,
+		"--op get":                               true,
+		"--op get --link-delay 5ms --read lease": true,
+	} {
+		_, m, err := expandWith(t, "", "--topology simulated --target raftkv,hashicorp "+flags)
+		require.NoError(t, err, flags)
+		assert.Equal(t, isRanked, m.Design.Compares(), flags)
+	}
+}
+
+func TestRatisReadsWithoutAQuorum(t *testing.T) {
+	const load = "--preset ratis --link-delay 20ms --op get --rate 100 --keys 1 --warmup 1s -d 1s"
+	assert.Less(t, simulateMetric(t, results.MetricP50, load), float64(time.Millisecond))
 }
 
 // An append waits for an fsync of each one before it, so a write takes one more than there are appends in flight.
@@ -64,36 +187,10 @@ func TestEachPutTakesAnFsyncWithOpenRaftPreset(t *testing.T) {
 }
 
 // With batch-count=1 in a preset, a comparison would call all batching strategies equivalent.
-func TestBatchingFlagTakesEffectWithLibraryPresets(t *testing.T) {
+func TestBatchingFlagTakesEffectWithOpenRaftPreset(t *testing.T) {
 	testutil.SkipIfRace(t, onlyChecksConclusions)
 	const load = " --batching linger --linger 50ms --link-delay 1ms --disk-delay 1ms -c 2 --warmup 100ms -d 500ms"
-	for _, preset := range []string{"etcd", "etcd-raft", "hashicorp-raft", "openraft-0.9"} {
-		p50 := simulateMetric(t, results.MetricP50, "--preset "+preset+load)
-		assert.Greater(t, p50, float64(50*time.Millisecond), preset)
-	}
-}
-
-// Two appends of 64 entries are in flight for a round trip and an fsync, whatever their size.
-func TestHashicorpPresetCountsEntries(t *testing.T) {
-	testutil.SkipIfShort(t)
-	testutil.SkipIfRace(t, onlyChecksConclusions)
-	const load = "--preset hashicorp-raft --link-delay 50ms --disk-delay 1ms -c 384 --keys 10 --warmup 1s -d 1s"
-	for _, size := range []string{"32", "2KiB"} {
-		assert.InEpsilon(t, 2*64/0.101, simulateMetric(t, results.MetricThroughput, load+" --value-size "+size), 0.05, size)
-	}
-}
-
-// A snapshot takes 1.5 s, and 30 kB of log last for 0.5 s.
-func TestSnapshotsNeverEndWithHashicorpPreset(t *testing.T) {
-	testutil.SkipIfShort(t)
-	const load = "run --topology simulated --cores 0 --seed 1 --preset hashicorp-raft --link-bandwidth 200kB/s " +
-		"--value-size 10kB --keys 30 --rate 5 --log-retention 30kB --warmup 100ms -d 4s"
-	for flags, isEndless := range map[string]bool{"": true, "--log-compaction deferred": false} {
-		args := append(strings.Fields(load+" "+flags), "--events", "reconnect at 100ms", "--out", newRunPath(t))
-		code, stdout, stderr := raftbench(t.Context(), args...)
-		assert.Equal(t, isEndless, code != 0, stderr)
-		assert.Equal(t, isEndless, strings.Contains(unwrap(stdout), "snapshots in a row"), stdout)
-	}
+	assert.Greater(t, simulateMetric(t, results.MetricP50, "--preset openraft-0.9"+load), float64(50*time.Millisecond))
 }
 
 // The preset sets chunk-size for its snapshots alone, so the reason for skipping it must mention them.
@@ -102,8 +199,8 @@ func TestOpenRaftPresetSaysWhenItsChunkSizeApplies(t *testing.T) {
 	assert.ErrorContains(t, err, "an event that may need a snapshot")
 }
 
-func TestLibraryPresetsAcceptOtherFlags(t *testing.T) {
-	for _, preset := range []string{"etcd", "etcd-raft", "hashicorp-raft", "openraft-0.9", "ratis"} {
+func TestImitationsAcceptOtherFlags(t *testing.T) {
+	for _, preset := range []string{"openraft-0.9", "ratis"} {
 		for _, flags := range []string{
 			"--batching none,greedy", "--inflight-messages 2,128", "--op get", "--value-size 1MiB -c 2", "--nodes 1",
 			"--storage memory", "--raft-loop async,serial", "--max-message-size 64KiB",
@@ -121,7 +218,7 @@ func TestLibraryPresetsRejectWhatTheirSoftwareRejects(t *testing.T) {
 		"etcd --value-size 1536KiB --op get":             "raise --max-request-bytes",
 		"etcd --large-value-size 2MiB":                   "a put with large-value-size=2MiB",
 		"ratis --value-size 5MB":                         "raise raft.server.log.appender.buffer.byte-limit",
-		"etcd-raft --value-size 5MB --chunking fragment": "exceeds max-request-size=4095KiB; raise that limit",
+		"etcd-raft --value-size 5MB":                     "", // it stalls, as the library does
 		"etcd --value-size 1535KiB":                      "",
 		"hashicorp-raft --value-size 29MB":               "",
 		"etcd --value-size 29MB --max-request-size 32MB": "",
@@ -138,7 +235,7 @@ func TestLibraryPresetsRejectWhatTheirSoftwareRejects(t *testing.T) {
 func TestErrorSaysHowToOverrideThePreset(t *testing.T) {
 	for flags, want := range map[string]string{
 		"ratis --append-count 64":               "--set raft-loop@1=blocking",
-		"etcd --linger 5ms":                     "--set batching=linger",
+		"openraft-0.9 --linger 5ms":             "--set batching=linger",
 		"openraft-0.9 --inflight-read-rounds 4": "--set peer-transport=stream",
 	} {
 		flags = "--topology simulated --preset " + flags
@@ -150,36 +247,37 @@ func TestErrorSaysHowToOverrideThePreset(t *testing.T) {
 }
 
 // 160 entries of 32 KiB are within max_payload_entries, but above gRPC's default limit.
-func TestOversizedAppendFailsWithOpenRaftPreset(t *testing.T) {
+func TestImitationPrintsArithmeticButNoRecovery(t *testing.T) {
+	args := strings.Fields("run --topology simulated --cores 0 --preset openraft-0.9 --set max_payload_entries=200 " +
+		"--link-delay 1ms --value-size 32KiB --keys 160 --rate 20 --warmup 100ms -d 1s")
+	dir := newRunPath(t)
+	code, stdout, stderr := raftbench(t.Context(), append(args, "--events", "join at 100ms", "--out", dir)...)
+	assert.Equal(t, exitInconclusive, code)
+	assert.Empty(t, stdout)
+	assert.NoDirExists(t, dir)
+	assert.Regexp(t, `By arithmetic .* snapshot .* it has no downtime or catch-up. OpenRaft gives up`, unwrap(stderr))
+
 	testutil.SkipIfShort(t)
-	testutil.SkipIfRace(t, onlyChecksConclusions)
-	args := strings.Fields("run --topology simulated --cores 0 --preset openraft-0.9 --link-delay 1ms " +
-		"--value-size 32KiB --keys 160 --rate 20 --warmup 100ms -d 1s --out " + newRunPath(t))
-	code, stdout, stderr := raftbench(t.Context(), append(args, "--events", "join at 100ms")...)
-	assert.NotZero(t, code)
+	_, command, _ := strings.Cut(unwrap(stderr), "with the same settings, run: ")
+	out, err := exec.CommandContext(t.Context(), "sh", "-c", `printf '%s\0' `+command).Output()
+	require.NoError(t, err)
+	words := strings.Split(string(out), "\x00")
+	_, stdout, stderr = raftbench(t.Context(), append(words[1:len(words)-1], "--out", dir)...)
+	assert.Contains(t, command, "--append-count 200")
 	assert.Contains(t, unwrap(stdout+stderr), "the appends to node 4 exceed max-message-size=4MiB")
 }
 
-func TestAsyncStorageWritesChoosesTheRaftLoop(t *testing.T) {
-	const preset = "--topology simulated --preset etcd-raft "
-	_, m, err := expandWith(t, "", preset+"--vary AsyncStorageWrites=false,true")
+func TestOptionWithValuesChoosesAStrategy(t *testing.T) {
+	preset := "--topology simulated --preset " + savedPreset("etcd-raft")
+	_, m, err := expandWith(t, "", preset+" --vary AsyncStorageWrites=false,true")
 	require.NoError(t, err)
 	for i, want := range []string{"blocking", "async"} {
 		assert.Equal(t, want, m.Variants[i].Spec().Node.RaftLoop)
 	}
 	assert.Equal(t, "AsyncStorageWrites=true", m.Variants[1].Name)
 
-	_, _, err = expandWith(t, "", preset+"--set AsyncStorageWrites=serial")
+	_, _, err = expandWith(t, "", preset+" --set AsyncStorageWrites=serial")
 	assert.ErrorContains(t, err, `AsyncStorageWrites="serial" must be false or true`)
-}
-
-// These are the rules of docs/tuning.md for appends that are not split.
-func TestEtcdRaftPresetHasSafeLimits(t *testing.T) {
-	_, m, err := expandWith(t, "", "--topology simulated --preset etcd-raft")
-	require.NoError(t, err)
-	cfg := m.Variants[0].Spec().Node
-	assert.LessOrEqual(t, cfg.AppendSize, cfg.MaxMessageSize/2)
-	assert.LessOrEqual(t, cfg.MaxRequestSize, cfg.MaxMessageSize-1024)
 }
 
 func TestBuiltInPresetsHaveNoCaveatsOfTheirOwn(t *testing.T) {
@@ -189,69 +287,19 @@ func TestBuiltInPresetsHaveNoCaveatsOfTheirOwn(t *testing.T) {
 	}
 }
 
-// recoveryCaveatOf returns the caveat of a run with some flags and events, or the zero value.
-func recoveryCaveatOf(t *testing.T, flags, events string) results.RecoveryCaveat {
-	t.Helper()
-	args := strings.Fields(flags)
-	if events != "" {
-		args = append(args, "--events", events)
-	}
-	e, m, err := resolve.Request(parseRequest(t, args...), experiment.NewRegistry())
-	require.NoError(t, err)
-	caveat, _ := study.NewRun(e, m).RecoveryCaveat()
-	return caveat
-}
-
-func TestRunWithEventsSaysHowTheLibraryRecovers(t *testing.T) {
+func TestOnlyImitationsAreRefusedTheirEvents(t *testing.T) {
 	for preset, want := range map[string]string{
-		"etcd": "whole database file", "hashicorp-raft": "backs off", "openraft-0.9": "lease",
-		"etcd-raft": "your application", "ratis": "elections are not imitated",
+		"ratis":                          "elections are not imitated",
+		savedPreset("hashicorp-raft"):    `runs with bin/raftbench-stores and --target hashicorp, after "make build-stores"`,
+		presetFile(t, "link-delay: 1ms"): "",
+		"etcd":                           "",
 	} {
-		flags := "--topology simulated --preset " + preset
-		assert.Zero(t, recoveryCaveatOf(t, flags, ""))
-		caveat := recoveryCaveatOf(t, flags, "join at 100ms")
-		assert.Contains(t, caveat.Text, "Catch-up and downtime are raftkv's")
-		assert.Contains(t, caveat.String(), want)
-	}
-	conditions := "--topology simulated --preset " + presetFile(t, "link-delay: 1ms")
-	assert.Zero(t, recoveryCaveatOf(t, conditions, "kill leader at 1s"), "it imitates no software")
-}
+		r := parseRequest(t, "--topology", "simulated", "--preset", preset)
+		assert.Empty(t, resolve.RecoveryRefusal(r, expandRequest(t, r)), preset)
 
-func TestCommandForTheRealTarget(t *testing.T) {
-	const (
-		events  = "--events 'kill leader at 1s'"
-		program = "bin/raftbench-stores run "
-	)
-	zones := presetFile(t, "link-delay: 1ms")
-	for name, tt := range map[string]struct{ flags, command, remark string }{
-		"load and hardware": {
-			flags: "--preset hashicorp-raft --topology simulated --rate 300 --set disk-delay@3=5ms -d 8s",
-			command: program + "--storage wal --topology simulated --rate 300 --set disk-delay@3=5ms " + events +
-				" --target hashicorp --duration 8s",
-			remark: `itself, run "make build-stores" and then:`,
-		},
-		"real time": {
-			flags:   "--preset etcd-raft --storage memory",
-			command: program + "--storage memory " + events + " --target etcd-raft --topology in-process",
-		},
-		"options and settings of raftkv": {
-			flags:   "--preset hashicorp-raft --topology simulated --vary MaxAppendEntries=8,64 --lanes shared",
-			command: program + "--storage wal --topology simulated " + events + " --target hashicorp",
-			remark:  "with its defaults in place of MaxAppendEntries=8,64 and lanes=shared",
-		},
-		"explanation under another preset": {
-			flags:   "--preset etcd-raft --preset " + zones + " --explain",
-			command: program + "--preset " + zones + " --storage wal " + events + " --target etcd-raft --explain",
-		},
-		"unsupported": {
-			flags:  "--preset etcd-raft --topology simulated --op scan",
-			remark: "runs as target=etcd-raft, which does not support op=scan.",
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			caveat := recoveryCaveatOf(t, tt.flags, "kill leader at 1s")
-			assert.Equal(t, tt.command, caveat.Command)
-			assert.Contains(t, caveat.String(), tt.remark)
-		})
+		r = r.WithSetting("events", "kill leader at 1s")
+		refusal := resolve.RecoveryRefusal(r, expandRequest(t, r))
+		assert.Equal(t, want == "", refusal == "", preset)
+		assert.Contains(t, refusal, want, preset)
 	}
 }

@@ -16,7 +16,10 @@ import (
 	"go.uber.org/goleak"
 
 	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/testsupport/fakestore"
+	"raftlab/bench/stores/etcdraft"
+	"raftlab/bench/stores/hashicorp"
 	"raftlab/bench/target"
 	"raftlab/internal/process"
 	"raftlab/internal/testutil"
@@ -26,7 +29,25 @@ import (
 // because linking them takes several seconds.
 var binDir string
 
+// libraries are the targets that cmd/raftbench adds.
+var libraries = []target.System{hashicorp.System(), etcdraft.System()}
+
+// withLibraries returns the targets of cmd/raftbench.
+func withLibraries() *driver.Registry {
+	targets := experiment.NewRegistry()
+	for _, system := range libraries {
+		targets.Add(driver.FromSystem(system))
+	}
+	return targets
+}
+
+// savedPreset returns the path of a user's copy of a preset of release 0.10.0, which imitates a library with raftkv.
+func savedPreset(name string) string {
+	return "../internal/experiment/testdata/saved-presets/" + name + ".yaml"
+}
+
 func TestMain(m *testing.M) {
+	ServeTrial(libraries...)
 	var err error
 	if binDir, err = os.MkdirTemp("", "raftbench-test-"); err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -53,7 +74,8 @@ var standIns []*driver.Driver
 // raftbench runs a command line in this process.
 func raftbench(ctx context.Context, args ...string) (code int, stdout, stderr string) {
 	var outBuf, errBuf bytes.Buffer
-	code = Run(driver.WithStandIns(ctx, standIns...), append([]string{"raftbench"}, args...), &outBuf, &errBuf)
+	ctx = driver.WithStandIns(ctx, standIns...)
+	code = Run(ctx, append([]string{"raftbench"}, args...), &outBuf, &errBuf, libraries...)
 	return code, outBuf.String(), errBuf.String()
 }
 

@@ -15,17 +15,16 @@ import (
 // The list begins with the two variants that --explain has compared.
 func TestExplainLeadsToListOfOption(t *testing.T) {
 	for _, tt := range []struct{ flags, change, want string }{
-		{"hashicorp-raft", "append-count=256 batch-count=256", "MaxAppendEntries=64,256,1024"},
-		{
-			"hashicorp-raft --set MaxAppendEntries=128", "append-count=512 batch-count=512",
-			"MaxAppendEntries=128,512,1024",
-		},
-		{"hashicorp-raft --inflight-messages 8", "inflight-messages=2", "MaxRPCsInFlight=8,2,1"},
-		{"hashicorp-raft", "append-count=256 batch-count=256 inflight-messages=8", ""},
-		{"hashicorp-raft", "lanes=shared", ""},
+		{"hashicorp-raft", "MaxAppendEntries=256", "MaxAppendEntries=64,256,1024"},
+		{"hashicorp-raft --set MaxAppendEntries=128", "MaxAppendEntries=512", "MaxAppendEntries=128,512,1024"},
+		{"hashicorp-raft --set MaxRPCsInFlight=8", "MaxRPCsInFlight=2", "MaxRPCsInFlight=8,2,1"},
+		{"hashicorp-raft", "MaxAppendEntries=256 MaxRPCsInFlight=8", ""},
+		{"hashicorp-raft", "BatchApplyCh=true", ""},
+		{savedPreset("hashicorp-raft"), "append-count=256 batch-count=256", "MaxAppendEntries=64,256,1024"},
 		{"openraft-0.9", "append-count=1200", ""}, // its appends are not split
 		{"openraft-0.9 --events=join+at+1ms --chunk-size 256KiB", "chunk-size=1MiB", ""},
-		{"etcd-raft --chunking fragment --append-size 256KiB", "append-size=1MiB", ""},
+		{"etcd-raft --set MaxSizePerMsg=64KiB", "MaxSizePerMsg=256KiB", "MaxSizePerMsg=64KiB,256KiB,1MiB"},
+		{"etcd-raft --set MaxSizePerMsg=256KiB", "MaxSizePerMsg=1MiB", ""}, // 4MiB would not fit
 		{"etcd-raft --max-message-size 64MiB", "max-message-size=4MiB", ""},
 	} {
 		args := strings.Fields("--explain --preset " + tt.flags)

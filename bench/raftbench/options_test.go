@@ -8,23 +8,24 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/command/resolve"
-	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results/param"
 )
 
 func TestOptionsMoveTheirSettings(t *testing.T) {
+	hashicorp := savedPreset("hashicorp-raft")
 	own := presetFile(t, "options: [{name: batchKiB, settings: [batch-size, append-size], unit: KiB}]")
 	for _, tt := range []struct{ flags, name, settings string }{ // of the last variant
-		{"hashicorp-raft --vary MaxAppendEntries=64,256", "MaxAppendEntries=256", "append-count=256 batch-count=256"},
-		{"hashicorp-raft --set MaxAppendEntries=8", "raftkv", "append-count=8 batch-count=8"},
-		{"hashicorp-raft --vary MaxAppendEntries@1=4,8", "MaxAppendEntries@1=8", "append-count@1=8 batch-count@1=8"},
-		{"hashicorp-raft --storage memory --vary MaxAppendEntries=4,8", "MaxAppendEntries=8", "batch-count=8"},
-		{"etcd --vary --election-timeout=1000,2s", "--election-timeout=2000", "election-ticks=20"},
-		{"etcd --vary --heartbeat-interval=100,50", "--heartbeat-interval=50", "election-ticks=20 tick=50ms"},
+		{hashicorp + " --vary MaxAppendEntries=64,256", "MaxAppendEntries=256", "append-count=256 batch-count=256"},
+		{hashicorp + " --set MaxAppendEntries=8", "raftkv", "append-count=8 batch-count=8"},
+		{hashicorp + " --vary MaxAppendEntries@1=4,8", "MaxAppendEntries@1=8", "append-count@1=8 batch-count@1=8"},
+		{hashicorp + " --storage memory --vary MaxAppendEntries=4,8", "MaxAppendEntries=8", "batch-count=8"},
+		{"etcd --vary --election-timeout=1000,2s", "--election-timeout=2000", "ElectionTick=20"},
+		{"etcd --vary --heartbeat-interval=100,50", "--heartbeat-interval=50", "ElectionTick=20 tick=50ms"},
 		{
 			"etcd --set --election-timeout=150 --vary --heartbeat-interval=15,10",
-			"--heartbeat-interval=10", "election-ticks=15",
+			"--heartbeat-interval=10", "ElectionTick=15",
 		},
+		{savedPreset("etcd") + " --vary --heartbeat-interval=100,50", "--heartbeat-interval=50", "election-ticks=20 tick=50ms"},
 		{"openraft-0.9 --vary max_payload_entries=300,75", "max_payload_entries=75", "append-count=75"},
 		{
 			"ratis --vary raft.server.write.byte-limit=64MiB,8MiB",
@@ -47,22 +48,23 @@ func TestOptionsMoveTheirSettings(t *testing.T) {
 }
 
 func TestOptionErrors(t *testing.T) {
+	hashicorp := savedPreset("hashicorp-raft")
 	for flags, want := range map[string]string{
-		"hashicorp-raft --vary MaxAppendEntries=64,2048":          "MaxAppendEntries=2048 exceeds the maximum 1024",
-		"hashicorp-raft --set MaxAppendEntries=0":                 "MaxAppendEntries=0 is below the minimum 1",
-		"hashicorp-raft --set MaxAppendEntries=1KiB":              "must be a number",
-		"hashicorp-raft --set MaxAppendEntrys=8":                  "did you mean MaxAppendEntries?",
-		"hashicorp-raft --set TrailingLogs=8":                     "use log-retention instead",
-		"hashicorp-raft --set MaxAppendEntries=8 --batch-count 4": "because both set batch-count",
+		hashicorp + " --vary MaxAppendEntries=64,2048":          "MaxAppendEntries=2048 exceeds the maximum 1024",
+		hashicorp + " --set MaxAppendEntries=0":                 "MaxAppendEntries=0 is below the minimum 1",
+		hashicorp + " --set MaxAppendEntries=1KiB":              "must be a number",
+		hashicorp + " --set MaxAppendEntrys=8":                  "did you mean MaxAppendEntries?",
+		hashicorp + " --set TrailingLogs=8":                     "use log-retention instead",
+		hashicorp + " --set MaxAppendEntries=8 --batch-count 4": "because both set batch-count",
 
-		"etcd --set MaxAppendEntries=8":      "requires --preset hashicorp-raft",
+		"etcd --set max_payload_entries=8":   "requires --preset openraft-0.9",
 		"etcd --set election-timeout=500":    "did you mean --election-timeout?",
 		"etcd --set --election-timeout=1MiB": "must be a number of ms",
 		"etcd --set --election-timeout=150":  "must be a multiple of tick=100ms",
 
 		"openraft-0.9 --chunking@1 fragment --set snapshot_max_chunk_size=1024": "has no effect without chunking=none",
 	} {
-		_, _, err := resolve.Request(parseRequest(t, strings.Fields("--preset "+flags)...), experiment.NewRegistry())
+		_, _, err := resolve.Request(parseRequest(t, strings.Fields("--preset "+flags)...), withLibraries())
 		assert.ErrorContains(t, err, want, flags)
 	}
 }
@@ -72,7 +74,7 @@ func TestOptionsInheritFromTheirSettings(t *testing.T) {
 	m := expandRequest(t, parseRequest(t, "--preset", "etcd", "--vary", "--election-timeout=1000,2000"))
 	assert.Equal(t, []string{"--election-timeout"}, m.GuaranteeAxes())
 
-	m = expandRequest(t, parseRequest(t, "--preset", "hashicorp-raft", "--vary", "MaxAppendEntries=64,256"))
+	m = expandRequest(t, parseRequest(t, "--preset", savedPreset("hashicorp-raft"), "--vary", "MaxAppendEntries=64,256"))
 	evidence := m.Evidence()
 	require.NotEmpty(t, evidence["batch-count"])
 	assert.Subset(t, evidence["MaxAppendEntries"], evidence["batch-count"])

@@ -11,6 +11,8 @@ import (
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/results/param"
+	"raftlab/internal/cli"
 	"raftlab/kv/setting"
 )
 
@@ -43,6 +45,11 @@ func applyClusterPresets(
 	var given []string
 	flags.Visit(func(flag *pflag.Flag) { given = append(given, flag.Name) })
 	presets = presets.Resolve(given)
+	for _, p := range presets {
+		if name, ok := p.Settings[param.Target.Name]; ok && name != param.TargetRaftkv.Value {
+			return nil, cli.Usagef(`--preset %s has target=%s, but "cluster" starts only raftkv; remove it`, p.Name, name)
+		}
+	}
 	presets.Skip(func(key string) string {
 		if _, isNodeSetting := setting.Lookup(&cfg.Node, setting.NameOf(key)); !isNodeSetting {
 			return `no effect outside "run" and "overview"`

@@ -41,7 +41,7 @@ type meaning struct {
 
 func meaningOf(t *testing.T, args string) (meaning, []results.Preset) {
 	t.Helper()
-	f := &runFlags{targets: experiment.NewRegistry()}
+	f := &runFlags{targets: withLibraries()}
 	require.NoError(t, f.targets.AddSystem(fakestore.Stub("store", nil)))
 	cmd := f.command()
 	root := new(cobra.Command)
@@ -63,18 +63,22 @@ func meaningOf(t *testing.T, args string) (meaning, []results.Preset) {
 
 func TestBuiltInPresetsMeanTheirFlags(t *testing.T) {
 	for _, name := range testutil.FewIfShort(t, experiment.PresetNames()) {
-		preset, err := experiment.LoadPreset(name, experiment.NewRegistry())
+		preset, err := experiment.LoadPreset(name, withLibraries())
 		require.NoError(t, err)
 		assert.NotEmpty(t, preset.Description, name)
 		assert.NotContains(t, experiment.Names(), name, "show takes both kinds of names")
 
-		for _, rest := range []string{"", "--topology simulated --rate 10,20", "--codec proto,zero-copy", "throughput"} {
+		others := []string{"", "--topology simulated --rate 10,20", "--codec proto,zero-copy", "throughput"}
+		if preset.Settings["target"] != "" {
+			others = []string{"", "--rate 10,20"}
+		}
+		for _, rest := range others {
 			got, applied := meaningOf(t, rest+" --preset "+name)
 			require.Len(t, applied, 1, got.problem)
 			var flags []string
 			for _, key := range slices.Sorted(maps.Keys(preset.Settings)) {
-				if _, applies := applied[0].Settings[key]; applies || key != "chunk-size" { // it may need a snapshot
-					flags = append(flags, "--"+key, preset.Settings[key])
+				if _, applies := applied[0].Settings[key]; applies || key != "chunk-size" && key != "read" { // for events and gets
+					flags = append(flags, "--set", key+"="+preset.Settings[key])
 				}
 			}
 			want, _ := meaningOf(t, rest+" "+strings.Join(flags, " "))
@@ -205,7 +209,7 @@ func TestErrorsInTheOptionsOfAPreset(t *testing.T) {
 		"{in: A, settings: [lanes], values: {on: split}}":       `an option with values needs a "name"`,
 		"{name: A, settings: [linger], needs: batching=x}":      `needs "batching=x" must have the form SETTING=VALUE`,
 	} {
-		_, err := experiment.LoadPreset(presetFile(t, "keys: 5\noptions:\n  - "+entry), experiment.NewRegistry())
+		_, err := experiment.LoadPreset(presetFile(t, "keys: 5\noptions:\n  - "+entry), withLibraries())
 		assert.ErrorContains(t, err, "line 3: "+want, entry)
 	}
 }
@@ -230,7 +234,7 @@ func TestCommandsKnowPresets(t *testing.T) {
 }
 
 func TestClusterAppliesPresets(t *testing.T) {
-	targets := experiment.NewRegistry()
+	targets := withLibraries()
 	preset, err := experiment.LoadPreset(presetFile(t, "{storage: wal, sync: never, sync@2: never, keys: 5, "+
 		"chunk-size: auto, link-delay: 1ms, link-delay@3: 9ms, link-delay@4: 9ms}"), targets)
 	require.NoError(t, err)

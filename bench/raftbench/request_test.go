@@ -29,7 +29,7 @@ import (
 // parseRequest returns the request of the arguments of "raftbench run".
 func parseRequest(t *testing.T, args ...string) request.Request {
 	t.Helper()
-	f := &runFlags{targets: experiment.NewRegistry()}
+	f := &runFlags{targets: withLibraries()}
 	cmd := f.command()
 	root := &cobra.Command{Use: "raftbench"}
 	root.AddCommand(cmd)
@@ -50,7 +50,7 @@ func paste(t *testing.T, r request.Request) request.Request {
 
 func expandRequest(t *testing.T, r request.Request) *experiment.Matrix {
 	t.Helper()
-	_, m, err := resolve.Request(r, experiment.NewRegistry())
+	_, m, err := resolve.Request(r, withLibraries())
 	require.NoError(t, err, r.String())
 	return m
 }
@@ -61,7 +61,7 @@ func TestEveryFlagIsPartOfTheRequest(t *testing.T) {
 		"duration": "3s", "int": "7", "uint64": "7", "fraction": "0.025", "bool": "true", "stringSlice": "a:1,b:1",
 	}
 	special := map[string]string{"preset": "three-zones", "set": `a="b,c"`, "vary": `a="b,c", d`}
-	newRunCommand(experiment.NewRegistry()).Flags().VisitAll(func(flag *pflag.Flag) {
+	newRunCommand(withLibraries()).Flags().VisitAll(func(flag *pflag.Flag) {
 		if _, isSetting := flag.Value.(settingFlag); isSetting || flag.Name == "out" {
 			return
 		}
@@ -92,7 +92,7 @@ func loadsToExplain(t *testing.T) []string {
 		"-c 16 --batching none --keys 10 -d 1s --preset " +
 			presetFile(t, "{batch-count: 2, raft-loop: serial, storage: wal, disk-delay: 10ms}"),
 		"-c 1 --link-delay 5ms --link-delay@3 9ms -d 200ms --keys 2",
-		"--preset hashicorp-raft --preset three-zones --rate 100 --topology in-process",
+		"--preset openraft-0.9 --preset three-zones --rate 100 --topology in-process",
 		"--preset hashicorp-raft --set MaxAppendEntries=8 --inflight-messages 4",
 		"--preset ratis --link-delay 1ms",
 		"--batching linger --linger 9ms --inflight-messages@1 1 --chunking paced --value-size 1MiB",
@@ -103,7 +103,7 @@ func loadsToExplain(t *testing.T) []string {
 func TestTheHintToExplainKeepsTheLoad(t *testing.T) {
 	for _, args := range loadsToExplain(t) {
 		load := parseRequest(t, strings.Fields(args)...)
-		hint, ok := resolve.Explanation(load, &expandRequest(t, load).Variants[0], experiment.NewRegistry())
+		hint, ok := resolve.Explanation(load, &expandRequest(t, load).Variants[0], withLibraries())
 		require.True(t, ok, args)
 		simulated := load.WithSetting("topology", cluster.Simulated)
 		assert.Equal(t, expandRequest(t, simulated).Variants[0].Config, expandRequest(t, paste(t, hint)).Variants[0].Config)
@@ -114,7 +114,7 @@ func TestTheHintToExplainKeepsTheLoad(t *testing.T) {
 func TestTheCommandOfARemedyGivesItsSettings(t *testing.T) {
 	testutil.SkipIfRace(t, "it only plans runs, in a single goroutine")
 	counters := map[string]uint64{} // the load has reached every limit
-	for _, s := range new(experiment.DefaultSettings(experiment.NewRegistry())).All() {
+	for _, s := range new(experiment.DefaultSettings(withLibraries())).All() {
 		for _, counter := range s.Evidence {
 			counters[counter] = 1
 		}
@@ -156,7 +156,7 @@ func TestAnEmptyNameIsNotThePlainLoad(t *testing.T) {
 }
 
 func TestOnlyTheCommandLineNamesPrograms(t *testing.T) {
-	targets := experiment.NewRegistry()
+	targets := withLibraries()
 	require.NoError(t, targets.AddSystem(fakestore.Stub("other", &struct {
 		Server cluster.Program `setting:"other-server" usage:"path of the server"`
 	}{})))

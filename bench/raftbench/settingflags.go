@@ -1,7 +1,6 @@
 package raftbench
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -108,7 +107,7 @@ func addPerNodeFlags(root *cobra.Command, args []string) {
 	}
 }
 
-// addSettingFlags gives a command a flag for each setting of raftkv and of the load.
+// addSettingFlags gives a command a flag for each setting.
 // The help lists the given groups, and refers to "show --fields" for the remaining settings.
 func (f *runFlags) addSettingFlags(cmd *cobra.Command, groups ...cli.FlagGroup) {
 	others := cli.FlagGroup{
@@ -124,18 +123,29 @@ func (f *runFlags) addSettingFlags(cmd *cobra.Command, groups ...cli.FlagGroup) 
 			others.Flags = append(others.Flags, s.Name)
 		}
 	}
+	others.Flags = append(others.Flags, f.addTargetFlags(cmd)...)
 	cli.GroupFlags(cmd, slices.Concat(groups, []cli.FlagGroup{others})...)
-	cmd.SetFlagErrorFunc(f.flagError)
 }
 
-// flagError says how to give a setting of another store, which has no flag. It leaves other errors to the root.
-func (f *runFlags) flagError(cmd *cobra.Command, err error) error {
-	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok && unknown.GetSpecifiedShortnames() == "" {
-		name := unknown.GetSpecifiedName()
-		if _, err := new(experiment.DefaultSettings(f.targets)).Lookup(name); err == nil && !setting.IsPerNode(name) {
-			return cli.Usagef("%s is not a setting of raftkv, so it has no flag; use --set %[1]s=VALUE or --vary %[1]s=A,B",
-				name)
+// addTargetFlags gives the settings of the other targets flags, unless their names are taken, and returns those
+// names. Their aliases get hidden flags.
+func (f *runFlags) addTargetFlags(cmd *cobra.Command) (names []string) {
+	for _, d := range f.targets.All() {
+		if d.Settings == nil {
+			continue
+		}
+		for _, s := range setting.List(d.Settings) {
+			for i, name := range append([]string{s.Name}, s.Aliases...) {
+				if cmd.Flags().Lookup(name) != nil {
+					continue
+				}
+				s.Name = name
+				cmd.Flags().VarPF(settingFlag{setting: s, cmd: cmd, add: f.addSetting}, name, "", s.Usage).Hidden = i > 0
+				if i == 0 {
+					names = append(names, name)
+				}
+			}
 		}
 	}
-	return cmd.Root().FlagErrorFunc()(cmd, err)
+	return names
 }

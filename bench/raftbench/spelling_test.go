@@ -23,7 +23,7 @@ func (s spelling) meaning(t *testing.T) map[string]any {
 	if s.file != "" {
 		name = experimentFile(t, "name: x\n"+s.file)
 	}
-	f := &runFlags{targets: experiment.NewRegistry()}
+	f := &runFlags{targets: withLibraries()}
 	cmd := f.command()
 	require.NoError(t, cmd.ParseFlags(strings.Fields(s.flags)))
 	e, m, err := f.expand(cmd, name)

@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -186,5 +187,33 @@ func TestStoredMixedLoadIsNotComparedWithANewOne(t *testing.T) {
 		code, _, stderr := raftbench(t.Context(), "compare", stored, later)
 		assert.Equal(t, isComparable, code == exitDone, stderr)
 		assert.Equal(t, !isComparable, strings.Contains(unwrap(stderr), "the version of the generator"), stderr)
+	}
+}
+
+// Release 0.10.0 recorded MaxAppendEntries as max-append-entries.
+func TestRenamedOptionStillPairsItsVariants(t *testing.T) {
+	later, stored := newRunPath(t), newRunPath(t)
+	args := strings.Fields("run --preset hashicorp-raft --cores 0 --keys 1 -c 16 --disk-delay 10ms -d 200ms " +
+		"--warmup 100ms --repetitions 1 --vary MaxAppendEntries=1,8 --out " + later)
+	code, _, stderr := raftbench(t.Context(), args...)
+	require.Equal(t, exitDone, code, stderr)
+
+	data, err := os.ReadFile(filepath.Join(later, rundir.RunFile))
+	require.NoError(t, err)
+	var run results.Run
+	require.NoError(t, json.Unmarshal([]byte(strings.ReplaceAll(string(data), "MaxAppendEntries", "max-append-entries")), &run))
+	for i := range run.Variants {
+		run.Variants[i].Aliases = nil
+	}
+	slices.Reverse(run.Variants) // their order must not pair them
+	dir, err := rundir.Create(stored)
+	require.NoError(t, err)
+	require.NoError(t, dir.WriteRun(&run))
+	dir.Close()
+
+	code, stdout, stderr := raftbench(t.Context(), "compare", stored, later)
+	require.Equal(t, exitDone, code, stderr)
+	for _, value := range []string{"1", "8"} {
+		assert.Contains(t, unwrap(stdout), "max-append-entries="+value+" MaxAppendEntries="+value)
 	}
 }

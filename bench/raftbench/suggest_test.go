@@ -7,6 +7,8 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/stores/etcdraft"
+	"raftlab/kv/setting"
 )
 
 // A flag, --set, an experiment and a preset get the same help.
@@ -22,14 +24,19 @@ func TestNamesFromOtherSoftware(t *testing.T) {
 		"election-timeout":          "--election-ticks or --tick?); --election-ticks is the election timeout in ticks; ",
 		"max-size-per-msg":          appendSize,
 		"MaxSizePerMsg":             appendSize,
-		"raft.Config.MaxSizePerMsg": appendSize,
 		"max_recv_msg_size":         "--max-message-size or --max-request-size?)",
 		"packet-loss":               "--link-loss?)",
 	} {
 		want = "(did you mean " + want
+		_, isOption := setting.Lookup(etcdraft.System().Settings, name)
+		isOption = isOption || name == "election-timeout" // an option of a library is a flag too, which needs its target
 		for _, command := range []string{"run", "overview", "cluster"} {
 			_, _, stderr := raftbench(t.Context(), command, "--"+name, "1")
-			assert.Contains(t, stderr, want, command)
+			if isOption && command != "cluster" {
+				assert.Contains(t, stderr, "has no effect without target=", command)
+			} else {
+				assert.Contains(t, stderr, want, command)
+			}
 		}
 		for _, args := range [][]string{
 			{"run", "--set", name + "=1"},
@@ -37,11 +44,7 @@ func TestNamesFromOtherSoftware(t *testing.T) {
 			{"run", experimentFile(t, "name: x\nfixed: {"+name+": 1}\n")},
 		} {
 			_, _, stderr := raftbench(t.Context(), args...)
-			if args[1] == "--set" && name == "MaxSizePerMsg" { // a preset has this option
-				assert.Contains(t, stderr, "requires --preset etcd-raft; otherwise use append-size")
-			} else {
-				assert.Contains(t, stderr, strings.ReplaceAll(want, "--", ""), args)
-			}
+			assert.Contains(t, stderr, strings.ReplaceAll(want, "--", ""), args)
 		}
 	}
 }
@@ -52,8 +55,8 @@ func TestEveryMappedOptionSuggestsItsSetting(t *testing.T) {
 		source, _, _ := strings.Cut(s.Source, " (")
 		for option := range strings.FieldsSeq(strings.ReplaceAll(source, ",", "")) {
 			options++
-			_, _, stderr := raftbench(t.Context(), "run", "--"+option)
-			assert.Regexp(t, `did you mean [^?]*--`+s.Name+`\b`, stderr)
+			_, _, stderr := raftbench(t.Context(), "run", "--set", option+"=1")
+			assert.Regexp(t, `did you mean [^?]*`+s.Name+`\b`, stderr)
 		}
 	}
 	assert.NotZero(t, options)

@@ -38,6 +38,15 @@ func (r *Registry) All() []*Driver {
 	return r.drivers
 }
 
+// Names returns the names of the drivers in a new slice.
+func (r *Registry) Names() []string {
+	var names []string
+	for _, d := range r.All() {
+		names = append(names, d.Name)
+	}
+	return names
+}
+
 // Lookup returns the driver of the named target, or nil if there is no such target.
 func (r *Registry) Lookup(name string) *Driver {
 	for _, d := range r.All() {

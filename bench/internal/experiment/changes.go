@@ -87,7 +87,7 @@ func (m *Matrix) Changes(counters map[string]uint64) []Change {
 			SavesOnlyCPU: s.SavesOnlyCPU, HasEvidence: isSpecific && hasCounted(s, counters),
 		})
 	}
-	for _, s := range v.declarations() {
+	for _, s := range v.declarations(counters) {
 		switch {
 		case s.Name == param.DiskDelayP99.Name:
 		case s.Name == param.DiskDelay.Name: // a faster disk keeps the shape of its distribution
@@ -95,12 +95,13 @@ func (m *Matrix) Changes(counters map[string]uint64) []Change {
 			add(s.Role, append(v.relaxed(s.Name, hardwareFactor), tail...), true)
 		case s.Role == setting.RoleHardware:
 			add(s.Role, v.relaxed(s.Name, hardwareFactor), true)
-		case s.Name == param.ElectionTicks.Name && v.HasNeedlessElection(counters):
+		case s.HasName(param.ElectionTicks.Name) && v.HasNeedlessElection(counters):
 			// Without an option, it is not tried as a design either: the software may hold no such election.
 			if fields := v.relaxedOption(options, s.Name, limitFactor); options.Allows(fields.Map(), v.Config) {
 				add(s.Role, fields, false)
 			}
 		case s.Role != setting.RoleTuning && s.Role != setting.RoleDesign:
+		case s.Name == param.MaxRequestSize.Name && v.spec.Design != nil && !feasibility.HasOversizedRequests(v.spec):
 		case len(s.Values) > 0:
 			for _, value := range s.ValuesFromDefault() { // of those that measure alike, the first is recommended
 				if fields := v.withStrategy(s.Name, value); v.mayExercise(s, fields, counters) {
@@ -123,12 +124,18 @@ func (m *Matrix) Changes(counters map[string]uint64) []Change {
 	return changes
 }
 
-// declarations returns the settings of the variant's target that may have a change.
-func (v *Variant) declarations() []setting.Setting {
+// declarations returns the settings of the variant's target that may have a change, given the counters of a trial.
+func (v *Variant) declarations(counters map[string]uint64) []setting.Setting {
+	isCounted := func(name string) bool {
+		_, ok := counters[name]
+		return ok
+	}
 	own := v.ownSettings()
 	for i := range own {
 		s := &own[i]
-		s.Evidence, s.Limit = nil, nil // its nodes have no counters, so any of them may matter
+		if !slices.ContainsFunc(s.Evidence, isCounted) { // nothing rules out that it matters
+			s.Evidence, s.Limit = nil, nil
+		}
 		if s.GoType().Kind() == reflect.Bool {
 			s.Values = []string{"false", "true"}
 		}
@@ -380,7 +387,25 @@ func (m *Matrix) addChange(base Settings, change Change) string {
 	v := &m.Variants[count]
 	given := slices.Sorted(maps.Keys(m.experiment.Fixed.Map()))
 	v.Change = &results.Change{Role: change.Role, Obsolete: slices.DeleteFunc(given, changed.Uses)}
+	if len(fields) == 1 && change.Role == setting.RoleTuning {
+		v.Change.Further = m.furtherValue(base, changed, fields[0].Key)
+	}
 	return v.ID
+}
+
+// furtherValue returns the value of [results.Change.Further] for a change of one setting.
+func (m *Matrix) furtherValue(base, changed Settings, key string) string {
+	s, isOwn := changed.ownSetting(key)
+	from, _ := param.NewField(key, base.Get(key)).Number()
+	to, _ := param.NewField(key, changed.Get(key)).Number()
+	if !isOwn || from == 0 || to == 0 || s.IsDuration() {
+		return ""
+	}
+	further := Fields{{Key: key, Value: s.Relaxed(to / from)}}
+	if safe, _, ok := m.withHeadroom(base, further); !ok || !slices.Equal(safe, further) {
+		return ""
+	}
+	return further[0].Value
 }
 
 // applyChange returns the settings that the user would get with a change. They include those of the presets that

@@ -7,6 +7,9 @@ import (
 	"raftlab/bench/internal/experiment/arithmetic"
 	"raftlab/bench/internal/experiment/design"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/param"
+	"raftlab/bench/internal/results/warning"
+	"raftlab/internal/xslices"
 )
 
 // question returns what the design of a run needs to know about the experiment.
@@ -22,11 +25,26 @@ func (m *Matrix) question() design.Question {
 		Pairs:         e.Pairs,
 		SkipsControls: e.SkipAA,
 	}
+	if m.separatesTargets {
+		q.GroupBy = append(slices.Clone(q.GroupBy), param.Target.Name)
+		q.BaselineAxes = xslices.Without(q.BaselineAxes, param.Target.Name)
+	}
 	if e.metricIsUnit {
 		q.Metric = results.MetricAuto
 		q.ThroughputUnit = e.Metric
 	}
 	return q
+}
+
+// separateUnevenReads gives each target its own result if one of them gets ahead by not waiting for a quorum.
+func (m *Matrix) separateUnevenReads() {
+	skips := func(v Variant) bool { return arithmetic.ReadsSkipRoundTrip(v.spec) }
+	waits := func(v Variant) bool { return v.spec.Load.Reads() && arithmetic.ReadsAskQuorum(v.spec) && !skips(v) }
+	i, j := slices.IndexFunc(m.Variants, skips), slices.IndexFunc(m.Variants, waits)
+	if i >= 0 && j >= 0 && m.Variants[i].Target() != m.Variants[j].Target() {
+		m.separatesTargets = true
+		m.Warnings.Add(warning.UnevenReads.New("target", m.Variants[i].Target(), "other", m.Variants[j].Target()))
+	}
 }
 
 // designFor returns the design that a question has for the measured variants.

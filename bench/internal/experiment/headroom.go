@@ -45,15 +45,16 @@ func (m *Matrix) withHeadroom(base Settings, fields Fields) (safe Fields, change
 	}
 	before, after := limitsOf(&base), limitsOf(&changed)
 	safe = slices.Clone(fields)
+	appendSize := base.nameOf(param.AppendSize.Name)
 	if !after.SplitsAppends && after.AppendSize > after.MaxAppendSize() {
-		fitting := Fields{{Key: param.AppendSize.Name, Value: after.MaxAppendSize().String()}}
-		isOption := results.OptionsOf(m.experiment.Presets).Allows(fitting.Map(), changed.Map())
-		isSet := fields.hasOnAnyNode(param.AppendSize.Name)
+		fitting := Fields{{Key: appendSize, Value: after.MaxAppendSize().String()}}
+		isOption := results.OptionsOf(m.experiment.Presets).Allows(fitting.Map(), changed.Map()) && changed.Uses(appendSize)
+		isSet := fields.hasOnAnyNode(appendSize)
 		if !isSet && isOption && after.MessageSize > before.MessageSize && !after.AppendsFit() {
 			safe = append(safe, fitting...)
 		}
 		for i, f := range safe {
-			if setting.NameOf(f.Key) == param.AppendSize.Name {
+			if setting.NameOf(f.Key) == appendSize {
 				safe[i].Value = fitting[0].Value
 			}
 		}

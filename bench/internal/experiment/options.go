@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -51,7 +52,7 @@ func (e *Experiment) canonicalFlag(key, value string) (string, error) {
 func (e *Experiment) unknownOptionError(name string) error {
 	var flags, settings []string
 	for _, presetName := range PresetNames() {
-		p, _ := LoadPreset(presetName, e.targets) // a test loads all that are built in
+		p, _ := LoadPreset(presetName, e.targets) // one whose target is missing has no options
 		if o, ok := p.Options.Named(name); ok {
 			flags = append(flags, "--preset "+presetName)
 			settings = o.Settings
@@ -99,19 +100,21 @@ func (e *Experiment) bySetting(fields Fields) Fields {
 // keepElectionTimeout adapts election-ticks if an option has changed the tick. Software that has an option for each
 // of the two does not count its timeout in ticks. given holds the fields that have been applied to s.
 func (e *Experiment) keepElectionTimeout(s *Settings, given Fields) {
-	tick, ticks := param.Tick.Name, param.ElectionTicks.Name
+	tick, ticks := param.Tick.Name, s.nameOf(param.ElectionTicks.Name)
 	isByOption := !given.has(tick) && e.bySetting(given).has(tick)
 	if !isByOption || e.Origins[ticks] == FromFlag {
 		return
 	}
-	if o, _ := s.options.For(ticks, s.Map()); o.Unit == "" || s.Node.Tick == 0 {
+	values := s.Map()
+	if o, _ := s.options.For(ticks, values); o.Unit == "" || param.Tick.Of(values) == 0 {
 		return
 	}
 	usual, err := time.ParseDuration(e.Presets.replacedValue(tick))
 	if err != nil { // no preset has one
 		usual = DefaultSettings(e.targets).Node.Tick
 	}
-	s.Node.ElectionTicks = int(usual * time.Duration(s.Node.ElectionTicks) / s.Node.Tick)
+	count, _ := strconv.Atoi(values[ticks])
+	_ = s.Set(ticks, strconv.Itoa(int(usual*time.Duration(count)/param.Tick.Of(values)))) // the variant is checked later
 }
 
 // rankOf orders the keys for [Fields.applyTo]. An option may need the value of any setting, and an election timeout
@@ -120,7 +123,7 @@ func (s *Settings) rankOf(key string) int {
 	switch o, isOption := s.options.Named(key); {
 	case !isOption:
 		return 0
-	case !slices.Contains(o.Settings, param.ElectionTicks.Name):
+	case !slices.ContainsFunc(o.Settings, param.IsElectionTicks):
 		return 1
 	}
 	return 2

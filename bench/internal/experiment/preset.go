@@ -136,7 +136,8 @@ func (list Presets) SkipUnused(e *Experiment) error {
 
 // markAwaitingEvents sets [results.Skipped.AwaitsEvent], given the settings of a variant.
 func (list Presets) markAwaitingEvents(s Settings) {
-	recovering, err := s.With(Field{Key: param.Events.Name, Value: "reconnect at 1s"})
+	recovering, err := s.With(
+		Field{Key: param.Events.Name, Value: "reconnect at 1s"}, Field{Key: param.Op.Name, Value: param.OpMixed.Value})
 	hasEffect := func(key string) bool { return err == nil && recovering.noEffectReason(key) == "" }
 	for _, p := range list {
 		for i := range p.Skipped {
@@ -185,13 +186,22 @@ func (e *Experiment) SetPresets(list Presets) error {
 }
 
 // Presets returns the presets of the experiment in a new slice, as a run records them.
-func (m *Matrix) Presets() Presets {
-	presets := slices.Clone(m.experiment.Presets)
-	hasEvents := slices.ContainsFunc(m.Measured(), func(v *Variant) bool { return v.IsRaftkv() && v.HasEvents() })
-	for i := range presets {
-		presets[i].HasEvents = hasEvents
+func (m *Matrix) Presets() Presets { return slices.Clone(m.experiment.Presets) }
+
+// Imitation returns the last preset that makes raftkv imitate other software, and whether there is one.
+func (m *Matrix) Imitation() (results.Preset, bool) {
+	for _, p := range slices.Backward(m.experiment.Presets) {
+		if p.Imitates() && slices.ContainsFunc(m.Measured(), (*Variant).IsRaftkv) {
+			return p, true
+		}
 	}
-	return presets
+	return results.Preset{}, false
+}
+
+// ImitatedRecovery is like [Matrix.Imitation], but only if raftkv also has events.
+func (m *Matrix) ImitatedRecovery() (results.Preset, bool) {
+	p, ok := m.Imitation()
+	return p, ok && slices.ContainsFunc(m.Measured(), func(v *Variant) bool { return v.IsRaftkv() && v.HasEvents() })
 }
 
 // varies reports whether the experiment's variants differ in a setting. An axis may have only one value.

@@ -12,6 +12,7 @@ import (
 
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/param"
 	"raftlab/bench/internal/results/request"
 	"raftlab/internal/cli"
 	"raftlab/internal/printable"
@@ -21,6 +22,12 @@ import (
 
 // PresetNames returns the names of the built-in presets in alphabetical order.
 func PresetNames() []string { return builtInNames("presets") }
+
+// DescribePreset returns the description of a built-in preset, even if this program lacks its target.
+func DescribePreset(name string) string {
+	source, _ := readPreset(name)
+	return descriptionOf(source)
+}
 
 // LoadPreset reads a built-in preset, or else a YAML file. The values are in canonical form.
 // Errors are of type *results.UsageError.
@@ -50,15 +57,29 @@ func readPreset(name string) ([]byte, error) {
 var firstComment = regexp.MustCompile(`^(?:---\s+)?#([^\r\n]*)`)
 
 func parsePreset(source []byte, name string, targets *driver.Registry) (results.Preset, error) {
-	preset, err := parsePresetLines(source, targets)
+	preset, err := parsePresetLines(source, targets.Focus(nil))
+	for _, target := range targets.Names() { // it may be meant for any one of them
+		if err == nil {
+			break
+		}
+		if other, otherErr := parsePresetLines(source, targets.Focus([]string{target})); otherErr == nil ||
+			other.Settings[param.Target.Name] == target {
+			preset, err = other, otherErr
+		}
+	}
 	if err != nil {
 		return results.Preset{}, &results.UsageError{Where: name, Err: err}
 	}
 	preset.Name = name
-	if comment := firstComment.FindSubmatch(source); comment != nil {
-		preset.Description = strings.TrimSuffix(strings.TrimSpace(string(comment[1])), ".")
-	}
+	preset.Description = descriptionOf(source)
 	return results.Preset{Preset: preset}, nil
+}
+
+func descriptionOf(source []byte) string {
+	if comment := firstComment.FindSubmatch(source); comment != nil {
+		return strings.TrimSuffix(strings.TrimSpace(string(comment[1])), ".")
+	}
+	return ""
 }
 
 func parsePresetLines(source []byte, targets *driver.Registry) (request.Preset, error) {
@@ -135,6 +156,10 @@ func presetValue(key string, n *yaml.Node, targets *driver.Registry) (string, er
 		return "", fmt.Errorf("%s must have a single value; to compare several, use --vary %s",
 			key, printable.ShellQuote(key+"="+strings.Join(values, ",")))
 	}
+	if key == param.Target.Name && targets.Lookup(values[0]) == nil {
+		return "", fmt.Errorf("this program has no target %q; use a program that passes its System to raftbench.Main",
+			values[0])
+	}
 	value, err := canonical(targets, key, values[0])
 	if err != nil {
 		return "", err
@@ -147,7 +172,7 @@ func presetValue(key string, n *yaml.Node, targets *driver.Registry) (string, er
 func checkNodeLimits(f Field, targets *driver.Registry) error {
 	name := setting.NameOf(f.Key)
 	s, err := DefaultSettings(targets).With(Field{Key: name, Value: f.Value})
-	if len(s.own.targetsWith(name)) > 0 { // another store may have other limits
+	if len(s.own.targetsWith(f.Key)) > len(s.own.rejections) { // another store has other limits
 		return nil
 	}
 	if field, ok := setting.Lookup(new(s.Node.Effective()), name); ok && err == nil {

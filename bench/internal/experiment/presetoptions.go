@@ -101,7 +101,7 @@ func checkOption(o option.Option, targets *driver.Registry) error {
 			return err
 		}
 		hasOtherUnit := s.GoType() != first.GoType()
-		if name == param.ElectionTicks.Name && o.Unit != "" { // the option is a time
+		if param.IsElectionTicks(name) && o.Unit != "" { // the option is a time
 			s, _ = defaults.Lookup(param.Tick.Name)
 		}
 		switch {

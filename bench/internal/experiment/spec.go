@@ -23,6 +23,9 @@ func (s *Settings) Spec() *variant.Spec {
 		Events:   s.Events,
 	}
 	spec.Client.SystemSettings = s.own.byTarget[s.Target]
+	if d != nil && d.Design != nil {
+		spec.Design = new(d.Design(spec.Client.SystemSettings))
+	}
 	spec.Cluster.Node = nodeConfigFor(d, *cmp.Or(s.underived, &s.Node))
 	if len(s.Cluster.PerNode) > 0 {
 		spec.Cluster.PerNode = map[string]string{}

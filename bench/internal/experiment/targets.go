@@ -109,8 +109,8 @@ type rejection struct {
 func defaultOwnSettings(targets *driver.Registry) ownSettings {
 	own := ownSettings{byTarget: map[string]any{}}
 	for _, d := range targets.All() {
-		if d.Settings != nil {
-			own.byTarget[d.Name] = d.Settings
+		if d.Settings != nil && targets.InUse(d) {
+			own.byTarget[d.Name] = copyOf(d.Settings) // a caller of Lookup may set a field
 		}
 	}
 	return own

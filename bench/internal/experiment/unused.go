@@ -19,7 +19,10 @@ func (m *Matrix) checkUnusedSettings(candidates []candidate) error {
 	}
 
 	for _, f := range m.experiment.Fixed {
-		if f.isDefault(m.experiment.targets) && f.Key != param.Cores.Name { // cores=0 asks for a free CPU
+		// cores=0 asks for a free CPU, and raftkv's default is not that of a library.
+		_, isNodeSetting := setting.Lookup(&candidates[0].settings.Node, f.Key)
+		changesLibrary := isNodeSetting && candidates[0].spec.Design != nil && candidates[0].settings.isRaftkvOnly(f.Key)
+		if f.isDefault(m.experiment.targets) && f.Key != param.Cores.Name && !changesLibrary {
 			continue
 		}
 		if err := m.checkUsed(candidates, f.Key, f.Value); err != nil {
@@ -54,8 +57,8 @@ func (m *Matrix) checkUsed(candidates []candidate, key, value string) error {
 	s := &candidates[0].settings
 	switch {
 	case isMistake && s.isRaftkvOnly(key):
-		return results.Usagef(`%s%s=%s applies only to raftkv; "show %s --fields" lists the settings of target=%[4]s`,
-			origin, key, value, s.Target)
+		return results.Usagef(`%s%s=%s applies only to raftkv; "show %s --fields" lists the settings of target=%[4]s%s`,
+			origin, key, value, s.Target, s.resemblanceHint(key))
 	case isMistake:
 		return results.Usagef("%s%s=%s has no effect without %s%s",
 			origin, key, value, s.UnmetRequirement(key), e.Presets.overrideHint(s, key))
@@ -69,7 +72,7 @@ func (m *Matrix) checkUsed(candidates []candidate, key, value string) error {
 
 // overrideHint returns a clause with the flag that gives a key an effect, if a strategy of a preset prevents that.
 func (list Presets) overrideHint(s *Settings, key string) string {
-	for _, own := range list.Fields() {
+	for _, own := range slices.DeleteFunc(list.Fields(), hasKey(param.Target.Name)) {
 		strategy, _ := s.lookup(setting.NameOf(own.Key))
 		for _, value := range strategy.ValuesFromDefault() {
 			if changed, err := s.With(Field{Key: own.Key, Value: value}); err == nil && changed.Uses(key) {

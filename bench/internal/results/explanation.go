@@ -59,6 +59,8 @@ type Change struct {
 	Role setting.Role `json:"role"`
 	// Obsolete lists the keys that the user has given, and that have no effect after the change.
 	Obsolete []string `json:"obsolete,omitempty"`
+	// Further is the next value in the same direction, if the change is one number of another store and that is safe.
+	Further string `json:"further,omitempty"`
 }
 
 // IsAdvisable reports whether advice may concern the variant. Other hardware, another load or another

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"raftlab/bench/internal/results/option"
+	"raftlab/bench/internal/results/param"
 	"raftlab/bench/internal/results/request"
 	"raftlab/internal/humanize"
 	"raftlab/internal/printable"
@@ -27,7 +28,8 @@ type Preset struct {
 	Skipped []Skipped `json:"skipped,omitempty"`
 	// FixedAxes lists the keys of Settings that the experiment would otherwise have varied.
 	FixedAxes []string `json:"fixed_axes,omitempty"`
-	// HasEvents reports that the run injects events into raftkv; see [Run.RecoveryCaveat].
+	// HasEvents reports that the run has injected events into raftkv; see [Run.RecoveryCaveat]. Only stored runs have it
+	// and RealRun, because such a run is refused.
 	HasEvents bool `json:"has_events,omitempty"`
 	// RealRun is nil unless the preset has a RealTarget and the run has events.
 	RealRun *RealRun `json:"real_run,omitempty"`
@@ -111,11 +113,12 @@ func (p *Preset) Skip(key, reason string) {
 // Title returns the name and the description, in one line that is safe to print. If a setting has been
 // replaced, the description may no longer be true, so the title names that setting instead.
 func (p *Preset) Title() string {
-	if len(p.Replaced) > 0 {
-		names := map[string]bool{}
-		for key := range p.Replaced {
-			names[setting.NameOf(key)] = true
-		}
+	names := map[string]bool{}
+	for key := range p.Replaced {
+		names[setting.NameOf(key)] = true
+	}
+	delete(names, param.Topology.Name) // the clock changes nothing that a preset describes
+	if len(names) > 0 {
 		return printable.Line(p.Name + ", except for " + humanize.List(slices.Sorted(maps.Keys(names))))
 	}
 	if p.Description == "" {

@@ -26,6 +26,7 @@ func System() target.System {
 		Settings:    settings,
 		StartNode:   startNode,
 		Consistency: func(any) string { return "linearizable" },
+		Design:      design,
 	}
 }
 
@@ -39,7 +40,7 @@ type Settings struct {
 	MaxCommittedSizePerReady setting.Size `setting:"MaxCommittedSizePerReady" aliases:"max-committed-size-per-ready" role:"tuning" default:"0" nonzero:"64MiB" usage:"maximum size of the committed entries that the state machine gets at a time, unless it is only one; 0 for MaxSizePerMsg" source:"raft.Config.MaxCommittedSizePerReady"`
 	AsyncStorageWrites       bool         `setting:"AsyncStorageWrites" aliases:"async-storage-writes" role:"tuning" default:"false" usage:"write the log and apply entries in goroutines of their own, so that the Raft loop does not wait for fsyncs" source:"raft.Config.AsyncStorageWrites"`
 
-	MaxRequestSize     setting.Size `setting:"max-request-size" aliases:"max-request-bytes" role:"guarantee" default:"0" usage:"maximum size of the key and the value of a put; 0 for no limit"`
+	MaxRequestSize     setting.Size `setting:"max-request-size" aliases:"max-request-bytes" role:"tuning" default:"0" usage:"maximum size of the key and the value of a put; 0 for no limit"`
 	InflightReadRounds int          `setting:"inflight-read-rounds" role:"tuning" default:"0" max:"65536" usage:"maximum number of ReadIndex rounds in flight; the gets that wait for one share it; 0 gives each get its own" source:"raft.Node.ReadIndex"`
 
 	Tick         time.Duration `setting:"tick" role:"guarantee" default:"100ms" min:"1ms" max:"1s" usage:"length of a tick, which is also the interval between heartbeats" source:"raft.Node.Tick"`
@@ -52,12 +53,18 @@ type Settings struct {
 
 	// These configure package transport; see transport.go.
 	MaxMessageSize setting.Size `setting:"max-message-size" aliases:"grpc.MaxRecvMsgSize" role:"tuning" default:"4MiB" min:"0|512" max:"2147483647" limit:"max_message_size_reached" usage:"maximum size of a gRPC message from a peer; 0 for no limit" source:"grpc.MaxRecvMsgSize"`
-	Chunking       string       `setting:"chunking" role:"tuning" default:"none" values:"none,raft,reactive,fragment" evidence:"chunk_size_reached,max_message_size_reached" usage:"strategy for splitting large appends into messages; snapshots are always sent in chunks" source:"transport.Config.Chunking"`
-	ChunkSize      setting.Size `setting:"chunk-size" role:"tuning" needs:"chunking=raft,fragment" min:"0|512" auto:"0" limit:"chunk_size_reached,snapshot_chunk_size_reached" usage:"target size of a message between nodes (default: 1MiB, or max-message-size if that is smaller)" source:"transport.Config.ChunkSize"`
-	PeerTransport  string       `setting:"peer-transport" role:"tuning" default:"stream" values:"unary,stream" evidence:"appends_sent" usage:"type of RPC that carries Raft messages: stream pipelines them, and unary sends one chunk per round trip" source:"transport.Config.PeerTransport"`
+	Chunking       string       `setting:"chunking" role:"tuning" default:"none" values:"none,raft,reactive,fragment" evidence:"chunk_size_reached,max_message_size_reached" usage:"strategy for splitting large appends into messages; snapshots are always sent in chunks"`
+	ChunkSize      setting.Size `setting:"chunk-size" role:"tuning" needs:"chunking=raft,fragment" min:"0|512" auto:"0" limit:"chunk_size_reached,snapshot_chunk_size_reached" usage:"target size of a message between nodes (default: 1MiB, or max-message-size if that is smaller)"`
+	PeerTransport  string       `setting:"peer-transport" role:"tuning" default:"stream" values:"unary,stream" evidence:"appends_sent" usage:"type of RPC that carries Raft messages: stream pipelines them, and unary sends one chunk per round trip"`
 	Compression    string       `setting:"compression" role:"tuning" default:"none" values:"none,zstd,gzip" evidence:"compression_saved_bytes" usage:"compression algorithm for messages to peers" source:"grpc.UseCompressor"`
-	Lanes          string       `setting:"lanes" role:"tuning" default:"split" values:"shared,split" evidence:"appends_blocking_lane" usage:"whether votes and heartbeats get their own connection to each peer, as in etcd, or share it with log entries" source:"transport.Config.Lanes"`
+	Lanes          string       `setting:"lanes" role:"tuning" default:"split" values:"shared,split" evidence:"appends_blocking_lane" usage:"whether votes and heartbeats get their own connection to each peer, as in etcd, or share it with log entries"`
 	GRPCWindow     setting.Size `setting:"grpc-window" role:"tuning" default:"0" min:"0|64KiB" max:"2147483647" nonzero:"32MiB" limit:"grpc_window_reached" usage:"HTTP/2 flow-control window; 0 lets gRPC size it dynamically" source:"grpc.StaticStreamWindowSize, grpc.StaticConnWindowSize"`
+}
+
+// Validate returns an error if the settings contradict each other. raftbench calls it before any trial.
+func (s *Settings) Validate() error {
+	_, err := s.config()
+	return err
 }
 
 // config returns the library's configuration, without an ID, a storage or a logger.

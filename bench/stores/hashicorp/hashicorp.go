@@ -26,6 +26,7 @@ func System() target.System {
 		Settings:    settings,
 		StartNode:   startNode,
 		Consistency: func(any) string { return "linearizable" },
+		Design:      design,
 	}
 }
 

@@ -13,15 +13,15 @@ import (
 // Settings holds the options of hashicorp/raft, under the library's names and with its defaults, and what
 // it leaves to a service. The usage tag of each field documents it.
 type Settings struct {
-	MaxAppendEntries int           `setting:"MaxAppendEntries" aliases:"max-append-entries,append-count" role:"tuning" default:"64" min:"1" max:"1024" usage:"maximum number of entries per AppendEntries RPC; also limits the writes that share an fsync" source:"raft.Config.MaxAppendEntries"`
+	MaxAppendEntries int           `setting:"MaxAppendEntries" aliases:"max-append-entries,append-count,batch-count" role:"tuning" default:"64" min:"1" max:"1024" usage:"maximum number of entries per AppendEntries RPC; also limits the writes that share an fsync" source:"raft.Config.MaxAppendEntries"`
 	BatchApplyCh     bool          `setting:"BatchApplyCh" aliases:"batch-apply-ch" role:"tuning" default:"false" usage:"buffer up to MaxAppendEntries writes so that the leader can batch them, as Vault does" source:"raft.Config.BatchApplyCh"`
 	CommitTimeout    time.Duration `setting:"CommitTimeout" aliases:"commit-timeout" role:"tuning" default:"50ms" min:"1ms" usage:"idle time after which the leader sends its commit index to followers" source:"raft.Config.CommitTimeout"`
 
-	Transport       string        `setting:"transport" role:"tuning" default:"tcp" values:"tcp,grpc" usage:"the library's own NetworkTransport, or github.com/Jille/raft-grpc-transport, which has 22 appends in flight and no timeout" source:"raft.Transport"`
+	Transport       string        `setting:"transport" role:"tuning" default:"tcp" values:"tcp,grpc" usage:"the library's own NetworkTransport, or github.com/Jille/raft-grpc-transport, which has 22 appends in flight and no timeout"`
 	MaxRPCsInFlight int           `setting:"MaxRPCsInFlight" aliases:"max-rpcs-in-flight,inflight-messages" role:"tuning" needs:"transport=tcp" default:"2" min:"1" max:"1024" usage:"maximum number of RPCs in flight to a follower; 1 disables pipelining" source:"raft.NetworkTransportConfig.MaxRPCsInFlight"`
 	Timeout         time.Duration `setting:"Timeout" aliases:"rpc-timeout" role:"guarantee" needs:"transport=tcp" default:"10s" min:"10ms" usage:"time after which an RPC fails and its append is sent again; the library has no default, and this is Consul's" source:"raft.NetworkTransportConfig.Timeout"`
 	MaxMessageSize  setting.Size  `setting:"max-message-size" aliases:"grpc.MaxRecvMsgSize" role:"tuning" needs:"transport=grpc" default:"4MiB" min:"32KiB" max:"2147483647" usage:"maximum size of a gRPC message from a peer; nothing keeps an append of MaxAppendEntries entries below it" source:"grpc.MaxRecvMsgSize"`
-	ChunkSize       setting.Size  `setting:"chunk-size" role:"tuning" default:"0" min:"0|512" max:"1GiB" usage:"maximum size of an entry; a larger put becomes several entries, as in Vault; 0 for no limit" source:"raft.Log.Data"`
+	ChunkSize       setting.Size  `setting:"chunk-size" role:"tuning" default:"0" min:"0|512" max:"1GiB" usage:"maximum size of an entry; a larger put becomes several entries, as in Vault; 0 for no limit"`
 
 	HeartbeatTimeout   time.Duration `setting:"HeartbeatTimeout" aliases:"heartbeat-timeout" role:"guarantee" default:"1s" min:"10ms" max:"10s" usage:"time without contact with the leader before a follower starts an election" source:"raft.Config.HeartbeatTimeout"`
 	ElectionTimeout    time.Duration `setting:"ElectionTimeout" aliases:"election-timeout" role:"guarantee" auto:"true" min:"0|10ms" usage:"time before a candidate starts another election; 0 for HeartbeatTimeout, which is also the minimum" source:"raft.Config.ElectionTimeout"`
@@ -34,6 +34,12 @@ type Settings struct {
 	// These configure the processes of ../servers/raftnode. A copy of this package does not need them.
 	GOGC       int `setting:"gogc" role:"tuning" needs:"topology=multi-process" default:"0" usage:"garbage collection target percentage; higher values trade memory for CPU time; 0 adjusts it to the live heap, as raftkv does" source:"GOGC"`
 	GOMAXPROCS int `setting:"gomaxprocs" role:"tuning" needs:"topology=multi-process" default:"0" usage:"number of cores that run Go code; 0 for all" source:"GOMAXPROCS"`
+}
+
+// Validate returns an error if the settings contradict each other. raftbench calls it before any trial.
+func (s *Settings) Validate() error {
+	_, err := s.config()
+	return err
 }
 
 // config returns the library's configuration, without an ID or a logger.

@@ -54,7 +54,7 @@ func (r *resolver) checkConflicts() error {
 	givenBy := map[string]request.Setting{}
 	for _, s := range r.Settings {
 		for _, key := range r.PresetOptions().SettingKeys(s.Key) {
-			if earlier, ok := givenBy[key]; ok && earlier.Key != s.Key {
+			if earlier, ok := givenBy[key]; ok {
 				return results.Usagef("%s conflicts with %s, because both set %s; remove one of the two", s, earlier, key)
 			}
 			givenBy[key] = s

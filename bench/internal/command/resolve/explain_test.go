@@ -35,6 +35,6 @@ func TestExplainAcceptsAHostedTarget(t *testing.T) {
 		assert.Equal(t, isSuggested, ok, topology)
 	}
 
-	_, err = explainWith("etcd-raft")
-	assert.ErrorContains(t, err, "cannot try the options of --preset etcd-raft on target=toy")
+	_, err = explainWith("ratis")
+	assert.ErrorContains(t, err, "cannot try the options of --preset ratis on target=toy")
 }

@@ -8,6 +8,7 @@ import (
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/param"
+	"raftlab/bench/internal/results/request"
 	"raftlab/bench/internal/stats"
 	"raftlab/bench/internal/study/explain"
 )
@@ -64,7 +65,7 @@ func (r *resolver) applyExplain(e *experiment.Experiment) error {
 			cluster.Simulated, topology)
 	}
 	if d := r.targets.Lookup(given[param.Target.Name]); d != nil {
-		i := slices.IndexFunc(e.Presets, func(p results.Preset) bool { return len(p.Options) > 0 })
+		i := slices.IndexFunc(r.Presets, func(p request.Preset) bool { return len(p.Options) > 0 && p.Imitates() })
 		switch {
 		case !slices.Contains(d.Supports.Topologies, cluster.Simulated):
 			return results.Usagef("--explain implies topology=%s, so it cannot use target=%s, which has no StartNode; "+

@@ -14,6 +14,7 @@ import (
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/param"
 	"raftlab/bench/internal/results/request"
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/ratecurve"
@@ -22,7 +23,7 @@ import (
 // Request returns the experiment of a request and its matrix. It reads the experiment's file, if it has one. A
 // mistake of the user is a *results.UsageError or a *setting.Error.
 func Request(req request.Request, targets *driver.Registry) (*experiment.Experiment, *experiment.Matrix, error) {
-	r := &resolver{Request: req, targets: targets}
+	r := newResolver(req, targets)
 	if err := cmp.Or(r.checkExplain(), r.checkConflicts()); err != nil {
 		return nil, nil, err
 	}
@@ -48,7 +49,12 @@ func (r *resolver) resolve() (*experiment.Experiment, *experiment.Matrix, error)
 		return nil, nil, err
 	}
 
-	r.addRealRuns(e, m)
+	if p, ok := m.ImitatedRecovery(); ok && r.IsOverviewPart {
+		reason := "the preset " + p.Name + " imitates no recovery"
+		return nil, nil, &results.UsageError{Err: &experiment.SubjectError{
+			Experiment: e.Name, Target: param.TargetRaftkv.Value, Reason: reason,
+		}}
+	}
 	e.Question = Question(e, m)
 	if r.name() == experiment.PlainLoad && !e.IsPlain() {
 		e.Question = cmp.Or(r.comparisonQuestion(m), e.Question)
@@ -77,7 +83,8 @@ func Explanation(load request.Request, v *experiment.Variant, targets *driver.Re
 type resolver struct {
 	request.Request
 
-	targets *driver.Registry
+	targets    *driver.Registry
+	soleTarget *driver.Driver // nil unless the request names exactly one
 }
 
 // name returns the name or the path of the experiment.
@@ -151,6 +158,7 @@ func (r *resolver) load(presets experiment.Presets, isPlain bool) (*experiment.E
 	if err != nil {
 		return nil, err
 	}
+	e.UseNamesOf(r.soleTarget)
 	if isPlain {
 		if err := e.MakePlain(); err != nil {
 			return nil, err

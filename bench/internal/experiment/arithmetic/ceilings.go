@@ -39,9 +39,9 @@ func (m *model) ceilings() []results.Ceiling {
 		for i := range m.followers {
 			followers = append(followers, m.followerLimits(&m.followers[i]))
 		}
-		all = m.quorumLimits(followers)
+		all = append(m.quorumLimits(followers), m.applyLimits()...)
 	}
-	return lowestOfEachSetting(slices.Concat(all, m.interfaceLimits(followers), m.clientLimits()))
+	return lowestOfEachSetting(inOwnNames(m.Spec, slices.Concat(all, m.interfaceLimits(followers), m.clientLimits())))
 }
 
 // lowestOfEachSetting keeps one ceiling of each setting, beginning with the lowest of all. It modifies its argument.

@@ -7,7 +7,7 @@
 //   - model.go has [Of], and the terms that its formulas share. They are those of docs/tuning.md, and have no fitted
 //     constants: ceilings.go has the limits of hardware and windows, clients.go that of the clients, latency.go the
 //     time of an operation, and events.go that of a snapshot.
-//   - anyraft.go has the few of them that hold for another store.
+//   - design.go applies them to a store that describes its design, and anyraft.go has the few that hold for any other.
 //   - links.go has the path of a write, and the capacity and the delays of its links.
 //   - waits.go says whether emulated hardware holds an operation up.
 //   - catchup.go has the time that a follower may take.

@@ -114,7 +114,7 @@ func StableMemoryLimit(s *variant.Spec) setting.Size {
 // LocalMemory returns the memory that all servers of a variant need on this machine. It returns 0 if they run
 // elsewhere, or if their needs are unknown.
 func LocalMemory(s *variant.Spec) (total setting.Size) {
-	if !s.ConfiguresNodes() || s.Cluster.Topology == cluster.Kubernetes {
+	if !s.HasKnownLimits() || s.Cluster.Topology == cluster.Kubernetes {
 		return 0
 	}
 	for _, cfg := range s.NodeConfigs() {

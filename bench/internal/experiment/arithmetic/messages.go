@@ -32,7 +32,7 @@ type MessageLimits struct {
 
 // MessageLimitsOf returns the limits of a variant. usesCount says whether append-count has an effect on it.
 func MessageLimitsOf(s *variant.Spec, usesCount bool) MessageLimits {
-	path := WritePath(s)
+	path := WritePath(asRaftkv(s))
 	l := MessageLimits{ChunkSize: path.ChunkSize}
 	l.AppendLimits = AppendLimits{
 		SplitsAppends: path.ChunkingStrategy().SplitsAppends(),
@@ -42,6 +42,10 @@ func MessageLimitsOf(s *variant.Spec, usesCount bool) MessageLimits {
 	}
 	if usesCount && path.Packing != node.PackingPacked { // a packed entry holds many puts
 		l.maxEntrySize = LargestValue(&s.Load) + entryOverhead + extraKeySize(&s.Load)
+	}
+	if s.Design != nil && path.Chunking == param.ChunkingPaced.Value { // a library cuts its values, but not its appends
+		l.SplitsAppends = false
+		l.maxEntrySize = min(l.maxEntrySize, path.ChunkSize+entryOverhead)
 	}
 	return l
 }
@@ -59,16 +63,17 @@ func (l MessageLimits) AppendsFit() bool {
 
 // MaxValueSize returns the size up to which the values of puts are certain to fit into the messages between nodes.
 func MaxValueSize(s *variant.Spec) setting.Size {
-	path := WritePath(s)
+	path := WritePath(asRaftkv(s))
 	maxFrameSize := transport.MaxFrameSize(path.Compression, int(path.MaxMessageSize))
 	overhead := uint64(entryOverhead + extraKeySize(&s.Load))
 	return setting.Size(max(transport.MaxEntrySize(path.Chunking, maxFrameSize), overhead) - overhead)
 }
 
-// HasOversizedValues reports whether the load puts values above [MaxValueSize] into nodes that reject them.
+// HasOversizedValues reports whether the load puts values above [MaxValueSize] into nodes that reject them, or
+// that stall on them.
 func HasOversizedValues(s *variant.Spec) bool {
 	isReadOnly := s.Op == param.OpGet.Value || s.Op == param.OpScan.Value
 	// A packed entry is limited by the message size, even if there is no follower to send it to.
-	limitsEntries := s.HasFollowers() || WritePath(s).Packing == node.PackingPacked
-	return s.ConfiguresNodes() && limitsEntries && !isReadOnly && LargestValue(&s.Load) > MaxValueSize(s)
+	limitsEntries := s.HasFollowers() || WritePath(asRaftkv(s)).Packing == node.PackingPacked
+	return s.HasKnownLimits() && limitsEntries && !isReadOnly && LargestValue(&s.Load) > MaxValueSize(s)
 }

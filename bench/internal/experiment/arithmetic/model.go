@@ -18,8 +18,8 @@ import (
 )
 
 // Of returns all that follows from the settings of a variant, or nothing if raftbench does not configure its hardware.
-// For another store than raftkv, that is only what holds for any implementation of Raft. Of takes the same time for a
-// store of any size.
+// For a store that does not describe its design, that is only what holds for any implementation of Raft. Of takes the
+// same time for a store of any size.
 //
 // A ceiling is an upper bound on the long-run throughput of the cluster as it is before any event. Only emulated
 // hardware has one. If a formula does not apply to the variant, its figure is left out.
@@ -27,10 +27,10 @@ func Of(s *variant.Spec) results.Arithmetic {
 	switch {
 	case !s.ConfiguresHardware():
 		return results.Arithmetic{}
-	case !s.ConfiguresNodes():
+	case !s.HasKnownLimits():
 		return ofAnyRaft(s)
 	}
-	m := newModel(s)
+	m := newModel(asRaftkv(s))
 	a := results.Arithmetic{Ceilings: m.ceilings(), MinLatency: m.minLatency().estimate()}
 	if len(s.Events) > 0 && s.HasFollowers() {
 		a.Snapshot, a.LongestRPC = m.catchUp()

@@ -67,9 +67,10 @@ func oversizedRequestReason(s *variant.Spec) string {
 		largestValueFlag(&s.Load), setting.Size(kvv1.MaxRequestSize))
 }
 
-// OversizedValuesReason says why [arithmetic.HasOversizedValues] is true.
+// OversizedValuesReason says why raftkv rejects the values of a load; see [arithmetic.HasOversizedValues]. A library
+// sends them, and a trial shows what follows.
 func OversizedValuesReason(s *variant.Spec) string {
-	if !arithmetic.HasOversizedValues(s) {
+	if !s.ConfiguresNodes() || !arithmetic.HasOversizedValues(s) {
 		return ""
 	}
 	path := arithmetic.WritePath(s)
@@ -79,7 +80,8 @@ func OversizedValuesReason(s *variant.Spec) string {
 
 // HasOversizedRequests reports whether the largest puts, including those of a preload, exceed max-request-size.
 func HasOversizedRequests(s *variant.Spec) bool {
-	return s.ConfiguresNodes() && LargestPut(s) >= arithmetic.WritePath(s).MaxRequestSize
+	limit := arithmetic.MaxRequestSize(s)
+	return limit > 0 && LargestPut(s) >= limit
 }
 
 // LargestPut returns the size of the largest value together with its key.
@@ -93,7 +95,7 @@ func RequestLimitReason(s *variant.Spec, option string) string {
 		return ""
 	}
 	return fmt.Sprintf("a put with %s and its key exceeds max-request-size=%s; raise %s, or use smaller values",
-		largestValueFlag(&s.Load), arithmetic.WritePath(s).MaxRequestSize, cmp.Or(option, "that limit"))
+		largestValueFlag(&s.Load), arithmetic.MaxRequestSize(s), cmp.Or(option, "that limit"))
 }
 
 // largestValueFlag names the size of the largest values, as in value-size=1MiB.
@@ -107,6 +109,11 @@ func largestValueFlag(cfg *load.Config) string {
 
 // nodesReason checks the settings of the nodes and of their links, if raftbench applies them.
 func nodesReason(s *variant.Spec) string {
+	if own, ok := s.Client.SystemSettings.(interface{ Validate() error }); ok {
+		if err := own.Validate(); err != nil {
+			return err.Error()
+		}
+	}
 	if reason := shortTimeoutReason(s); reason != "" || !s.ConfiguresHardware() {
 		return reason
 	}

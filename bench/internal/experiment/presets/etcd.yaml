@@ -1,43 +1,35 @@
-# raftkv with the Raft loop and the limits of etcd 3.7.4
+# the service etcd-raft with the values and flags of etcd 3.7.4, which is not the server itself
 #
-# This is not etcd itself; docs/accuracy.md compares the two. The paths below are in
-# go.etcd.io/etcd/server/v3. For a service of your own on its Raft library, use the preset etcd-raft.
-# These things differ:
-# - The CPU cost is raftkv's, and no bbolt database shares the disk with the WAL.
-# - etcd neither splits a message nor limits the bytes in flight. raftkv keeps its chunking and its
-#   inflight-bytes.
-# - etcd takes snapshots and retains its log by the number of entries, and raftkv by their size.
-#
-# etcd's heartbeat interval of 100 ms and its election timeout of 1 s are raftkv's defaults too.
+# The paths below are in go.etcd.io/etcd/server/v3. The server differs in these ways:
+# - A bbolt database shares the disk with its WAL, and costs CPU time.
+# - Its snapshot is that whole database, with history and free pages, so a catch-up can take several
+#   times as long.
+# - Its nodes communicate over HTTP streams, and reconnect without grpc-go's backoff.
 
+target: etcd-raft
+topology: simulated
 storage: wal
-# raftNode.start in etcdserver/raft.go sends a leader's messages, and then waits in storage.Save.
-raft-loop: blocking
-# Each request is one proposal and one entry: processInternalRaftRequestOnce in
-# etcdserver/v3_server.go.
-batching: none
-packing: entry
-# These are maxSizePerMsg and maxInflightMsgs in etcdserver/raft.go.
-append-size: 1MiB
-inflight-messages: 512
-# This is DefaultMaxRequestBytes in embed/config.go.
+# These are in raftConfig, in etcdserver/bootstrap.go.
+MaxSizePerMsg: 1MiB
+MaxInflightMsgs: 512
+PreVote: true
+CheckQuorum: true
+# These are DefaultMaxRequestBytes in embed/config.go, and DefaultSnapshotCatchUpEntries in
+# etcdserver/server.go.
 max-request-size: 1536KiB
+snapshot-catchup-entries: 5000
 # LinearizableReadLoop in etcdserver/read/read.go waits for each round before it starts the next.
 inflight-read-rounds: 1
-# A follower starts an election only after its timeout: tickElection in go.etcd.io/raft.
-failure-detector: timeout
+# Neither of gRPC's limits applies to HTTP streams.
+max-message-size: 0
+grpc-window: 1GiB
 
-recovery: >-
-  etcd's snapshot is its whole database file, with history and free pages, so a real catch-up can
-  take several times as long.
-
-# What --explain may recommend: the flags in embed/config.go, and the kernel's buffers. etcd has no
-# options for its transport.
+# What --explain may recommend: the flags in embed/config.go, and the kernel's buffers.
 options:
   - {name: --max-request-bytes, settings: [max-request-size], unit: B}
-  - {name: --snapshot-catchup-entries, settings: [log-retention], unit: entries}
-  - {name: --snapshot-count, settings: [snapshot-threshold-size], unit: entries}
+  - {name: --snapshot-catchup-entries, settings: [snapshot-catchup-entries]}
+  - {name: --snapshot-count, settings: [snapshot-count], min: 1}
   - {name: --heartbeat-interval, settings: [tick], unit: ms, min: 1}
   # It must also be at least five heartbeat intervals.
-  - {name: --election-timeout, settings: [election-ticks], unit: ms, min: 5, max: 50000}
+  - {name: --election-timeout, settings: [ElectionTick], unit: ms, min: 5, max: 50000}
   - {name: tcp_wmem/tcp_rmem, settings: [tcp-buffer], unit: B}

@@ -33,6 +33,9 @@ chunk-size: 16MiB
 grpc-window: 1MiB
 # This is raft.server.write.byte-limit.
 admission-bytes: 64MiB
+# By default, raft.server.read.option lets the leader respond without asking a quorum. Unlike raftkv,
+# it holds no lease either, so its gets can be stale.
+read: lease
 # A follower starts an election only after its timeout: FollowerState.
 failure-detector: timeout
 

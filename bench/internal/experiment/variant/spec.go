@@ -14,6 +14,7 @@ import (
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results/eventscript"
+	"raftlab/bench/target"
 	"raftlab/kv/node"
 )
 
@@ -30,6 +31,8 @@ type Spec struct {
 	// For another store, both have raftkv's defaults, except for the storage and the hardware. They may stand in for
 	// a typical Raft node in a timeout of the lab, but no result may rest on them; see [Spec.ConfiguresNodes].
 	Node node.Config
+	// Design describes another store whose nodes run on the lab's hosts, if that store does so. Nobody may modify it.
+	Design *target.Design
 	// Client configures the clients. It lacks what only running servers can tell, such as their endpoints.
 	Client driver.Options
 
@@ -56,7 +59,7 @@ type Preload struct {
 	MaxRate load.RateLimit
 }
 
-// Clone returns a copy that shares only Driver and Client.SystemSettings with s. Nobody may modify those.
+// Clone returns a copy that shares only Driver, Design and Client.SystemSettings with s. Nobody may modify those.
 func (s *Spec) Clone() *Spec {
 	clone := *s
 	clone.Cluster.PerNode = maps.Clone(s.Cluster.PerNode)
@@ -77,6 +80,9 @@ func (s *Spec) IsExternal() bool { return s.Cluster.Topology == cluster.External
 
 // ConfiguresNodes reports whether raftbench starts the servers with raftkv's settings, so that Node describes them.
 func (s *Spec) ConfiguresNodes() bool { return !s.IsExternal() && s.Driver.Supports.RaftkvSettings }
+
+// HasKnownLimits reports whether the limits and the Raft loop of the nodes are known.
+func (s *Spec) HasKnownLimits() bool { return s.ConfiguresNodes() || s.Design != nil }
 
 // ConfiguresHardware reports whether raftbench starts the servers with the links and the disks that Cluster describes.
 func (s *Spec) ConfiguresHardware() bool { return !s.IsExternal() && s.Driver.Supports.Hardware }

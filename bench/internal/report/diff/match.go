@@ -36,6 +36,20 @@ func (v variant) hasRecorded(key string) bool {
 	return recorded
 }
 
+// keyFor returns the key under which the variant has recorded a setting of another. That is an alias if their target
+// has renamed the setting between the runs.
+func (v variant) keyFor(name string, other variant) string {
+	if v.hasRecorded(name) || v.Variant.Target() != other.Variant.Target() {
+		return name
+	}
+	for alias, current := range other.Variant.Aliases {
+		if current == name && v.hasRecorded(alias) {
+			return alias
+		}
+	}
+	return name
+}
+
 // hasMixedLoad reports whether the operations of the variant depend on [results.LoadVersion].
 func (v variant) hasMixedLoad() bool {
 	isMixedOpenLoop := v.Variant.Rate() > 0 && v.Variant.Has(param.OpMixed)
@@ -99,14 +113,15 @@ func newPair(a, b variant, sameExperiment bool) pair {
 	names := slices.AppendSeq(slices.Collect(maps.Keys(a.Variant.Config)), maps.Keys(b.Variant.Config))
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
-		isSame := setting.InBytes(a.field(name).Value) == setting.InBytes(b.field(name).Value)
-		if !a.hasRecorded(name) || !b.hasRecorded(name) || isSame {
+		inA, inB := a.keyFor(name, b), b.keyFor(name, a)
+		isSame := setting.InBytes(a.field(inA).Value) == setting.InBytes(b.field(inB).Value)
+		if !a.hasRecorded(inA) || !b.hasRecorded(inB) || isSame {
 			continue
 		}
 		d := difference{
 			name: name,
-			a:    cmp.Or(a.field(name).Cell(), "not set"),
-			b:    cmp.Or(b.field(name).Cell(), "not set"),
+			a:    cmp.Or(a.field(inA).Cell(), "not set"),
+			b:    cmp.Or(b.field(inB).Cell(), "not set"),
 		}
 		p.settings = append(p.settings, d)
 

@@ -115,10 +115,12 @@ func arithmeticNotes(run *results.Run) []string {
 			"Unless compaction waits for it, the follower may need one snapshot after another.")
 	}
 	if a.LongestRPC.Seconds > 0 {
-		notes = append(notes, fmt.Sprintf(
-			"If a follower has to catch up, a deadline on the RPCs between your nodes must exceed %s. "+
-				"raftkv has none, so no trial shows a timeout.",
-			formatEstimate(a.LongestRPC)))
+		note := "If a follower has to catch up, a deadline on the RPCs between your nodes must exceed " +
+			formatEstimate(a.LongestRPC) + "."
+		if run.Variants[0].IsRaftkv() {
+			note += " raftkv has none, so no trial shows a timeout."
+		}
+		notes = append(notes, note)
 	}
 	return append(notes, "These are estimates, and leave out the CPU.")
 }

@@ -110,7 +110,7 @@ func ofConfirmation(r *report.Report) report.Findings {
 func hasForeignElection(r *report.Report) bool {
 	baseline := &r.Run.Variants[0]
 	options := results.OptionsOf(r.Run.Presets)
-	_, hasTimeout := options.For(param.ElectionTicks.Name, baseline.Config)
+	_, hasTimeout := options.For(baseline.NameOf(param.ElectionTicks.Name), baseline.Config)
 	hasElection := func(t *results.Trial) bool { return baseline.HasNeedlessElection(t.Counters) }
 	return len(options) > 0 && !hasTimeout &&
 		slices.ContainsFunc(r.Run.TrialsOf(baseline.ID, results.TrialMeasured), hasElection)
@@ -150,7 +150,7 @@ func helpfulSettings(r *report.Report, result *answer.Result) []string {
 
 // choiceNoun returns what the user can change: a "setting" of raftkv, or an "option" of other software.
 func choiceNoun(r *report.Report) string {
-	if len(results.OptionsOf(r.Run.Presets)) > 0 {
+	if len(results.OptionsOf(r.Run.Presets)) > 0 || len(r.Run.Experiment.OwnSources) > 0 {
 		return "option"
 	}
 	return "setting"

@@ -67,13 +67,14 @@ func describeLimits(r *report.Report, result *answer.Result) []string {
 		keys[*v.Limit] = append(keys[*v.Limit], keyAtLimit(r, result, v))
 	}
 	options := results.OptionsOf(r.Run.Presets)
+	appendSize := r.Run.Variant(result.Variants()[0]).NameOf(param.AppendSize.Name)
 	var sentences []string
 	for _, limit := range limits {
 		subject := advice.List(keys[limit], func(names []string) string { return humanize.ShortList(names, phrase.MaxNamed) })
 		text := phrase.StartWithName(subject) + " " + phrase.Limit(&limit, len(keys[limit]))
-		_, isOption := options.For(param.AppendSize.Name, nil)
+		_, isOption := options.For(appendSize, nil)
 		if limit.AppendSize > 0 && (isOption || len(options) == 0) {
-			text += fmt.Sprintf(", which append-size=%s avoids", setting.Size(limit.AppendSize))
+			text += fmt.Sprintf(", which %s=%s avoids", appendSize, setting.Size(limit.AppendSize))
 		}
 		sentences = append(sentences, text+".")
 	}
@@ -83,7 +84,7 @@ func describeLimits(r *report.Report, result *answer.Result) []string {
 // keyAtLimit identifies a variant that has a limit. Its key omits what the variant shares with its baseline,
 // so this adds an append-size that causes a stall, if the result also has other values of it.
 func keyAtLimit(r *report.Report, result *answer.Result, v *answer.VariantSummary) param.Key {
-	axis := param.AppendSize.Name
+	axis := v.Variant.NameOf(param.AppendSize.Name)
 	differs := func(id string) bool { return r.Run.Variant(id).Params[axis] != v.Variant.Params[axis] }
 	key := v.Key
 	if v.Limit.AppendSize > 0 && !key.Has(axis) && slices.ContainsFunc(result.Variants(), differs) {

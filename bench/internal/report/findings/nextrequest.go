@@ -48,6 +48,9 @@ func ListRequest(r request.Request, baseline, v *results.Variant) (list request.
 		return r, false
 	}
 	options := r.PresetOptions()
+	if o, _ := options.For(keys[0], v.Config); o.Name == "" && v.Change.Further != "" {
+		return listOf(r, keys[0], baseline.Setting(keys[0]), v.Params[keys[0]], v.Change.Further), true
+	}
 	from, hadOption := options.AsOption(keys[0], baseline.Config)
 	to, _ := options.AsOption(keys[0], v.Config)
 	own := options.SettingKeys(to.Name)
@@ -65,9 +68,13 @@ func ListRequest(r request.Request, baseline, v *results.Variant) (list request.
 	if mayStall(o, v, further > to.Mean()) || further == 0 || further == to.Mean() {
 		return r, false
 	}
-	next.Explain = false
-	next = next.WithSetting(param.Topology.Name, param.TopologySimulated.Value)
-	return next.WithOption(to.Name, from.Value, to.Value, strconv.FormatFloat(further, 'f', -1, 64)), true
+	return listOf(next, to.Name, from.Value, to.Value, strconv.FormatFloat(further, 'f', -1, 64)), true
+}
+
+// listOf returns a request of --explain as a comparison of some values.
+func listOf(r request.Request, key string, values ...string) request.Request {
+	r.Explain = false
+	return r.WithSetting(param.Topology.Name, param.TopologySimulated.Value).WithOption(key, values...)
 }
 
 // mayStall reports whether a further step of an option may allow an oversized message. A list would not show that,

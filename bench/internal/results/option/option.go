@@ -109,7 +109,7 @@ func (o Option) Clamp(f param.Field, config map[string]string) string {
 	case x >= o.Min:
 		return f.Value
 	}
-	if f.Name == param.ElectionTicks.Name {
+	if param.IsElectionTicks(f.Name) {
 		return formatNumber(math.Floor(round(limit / scale)))
 	}
 	return formatNumber(limit) + o.Unit
@@ -128,7 +128,7 @@ func (o Option) scale(key string, config map[string]string) float64 {
 	switch {
 	case !ok:
 		return 1
-	case key == param.ElectionTicks.Name && o.Unit != "": // most software measures this timeout in time
+	case param.IsElectionTicks(key) && o.Unit != "": // most software measures this timeout in time
 		return param.Tick.Of(config).Seconds() / unit
 	}
 	return 1 / unit

@@ -107,7 +107,7 @@ func (o Option) unitAfter(prefix string) string {
 // SettingValue returns the value that a result of [Option.Parse] gives one of the option's settings in a
 // configuration. It fails for an election timeout that is no whole number of ticks.
 func (o Option) SettingValue(key, value string, config map[string]string) (string, error) {
-	if key != param.ElectionTicks.Name || o.Unit == "" {
+	if !param.IsElectionTicks(key) || o.Unit == "" {
 		return cmp.Or(o.Values[value], value+o.Unit), nil
 	}
 	x, _ := param.NewField("", value).Number()

@@ -86,6 +86,10 @@ func (l List) steps(change param.Key, config map[string]string) []step {
 		o, _ := l.For(f.Name, changed)
 		name := l.NameOf(f.Name, changed)
 		switch source := param.MapsTo(f.Name); {
+		case isGRPCWindow(f, o) && (o.Name == "" || f.Value == "0"):
+			steps = append(steps, windowStep(f))
+		case o.Name == "" && f.Note == f.Name: // a library's own option
+			steps = append(steps, ownStep(f, config[f.Name]))
 		case reliesOnSplitting(f, changed):
 			steps = append(steps, step{label: f.Flag()})
 		case isRaftkv && source != "":
@@ -100,6 +104,38 @@ func (l List) steps(change param.Key, config map[string]string) []step {
 		}
 	}
 	return steps
+}
+
+// isGRPCWindow reports whether a field, whose option may be the zero value, is the window of grpc-go.
+func isGRPCWindow(f param.Field, o Option) bool {
+	isOfGo := o.Name == "" && o.Place == "" || strings.HasSuffix(o.Name, "StaticStreamWindowSize")
+	return setting.NameOf(f.Name) == param.GRPCWindow.Name && isOfGo
+}
+
+// windowStep words a change of grpc-go's window. Either static option turns the dynamic window off, even if it is 0,
+// and leaves the other at 64 KiB.
+func windowStep(f param.Field) step {
+	const both = "StaticStreamWindowSize and StaticConnWindowSize"
+	f.Note = both
+	if f.Value == "0" {
+		f.Note = "remove both " + both
+	}
+	return step{label: f.Flag()}
+}
+
+// ownStep words the change of a setting that has the name of a library's option.
+func ownStep(f param.Field, previous string) step {
+	f.Note = ""
+	s := step{label: f.Flag(), order: "set " + f.Name + " to " + f.Value}
+	from, _ := param.NewField(f.Name, previous).Number()
+	to, _ := f.Number()
+	switch {
+	case from > 0 && to > from:
+		s.order = fmt.Sprintf("raise %s from %s to %s", f.Name, previous, f.Value)
+	case to > 0 && to < from:
+		s.order = fmt.Sprintf("lower %s from %s to %s", f.Name, previous, f.Value)
+	}
+	return s
 }
 
 // reliesOnSplitting reports whether a field is an append-size above half of a node's message-size limit. Under the

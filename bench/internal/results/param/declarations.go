@@ -67,6 +67,9 @@ func IsWorkload(name string) bool {
 	return slices.Contains(workloadSettings, setting.NameOf(name))
 }
 
+// IsElectionTicks reports whether a setting is an election timeout in ticks: raftkv's, or that of etcd's library.
+func IsElectionTicks(name string) bool { return name == ElectionTicks.Name || name == "ElectionTick" }
+
 // ProposalLimits names the settings that shape proposals, which Raft merges again into appends of up to
 // append-size.
 var ProposalLimits = []string{Batching.Name, Linger.Name, BatchCount.Name, BatchSize.Name}

@@ -6,6 +6,7 @@
 package request
 
 import (
+	"cmp"
 	"encoding/csv"
 	"maps"
 	"slices"
@@ -70,8 +71,12 @@ type Preset struct {
 	RealTarget *RealTarget `json:"real_target,omitempty"`
 }
 
-// Imitates reports whether the preset stands for other software, and not only for some conditions.
-func (p Preset) Imitates() bool { return len(p.Options) > 0 || p.Recovery != "" || p.RealTarget != nil }
+// Imitates reports whether the preset lets raftkv stand for other software, and neither runs another target nor only
+// describes some conditions.
+func (p Preset) Imitates() bool {
+	isRaftkv := cmp.Or(p.Settings[param.Target.Name], param.TargetRaftkv.Value) == param.TargetRaftkv.Value
+	return isRaftkv && (len(p.Options) > 0 || p.Recovery != "" || p.RealTarget != nil)
+}
 
 // RealTarget is a target that runs on the lab's hosts.
 type RealTarget struct {
@@ -159,7 +164,7 @@ func (r Request) Without(keys ...string) Request {
 	return r
 }
 
-// WithSetting returns the request with a fixed value for a setting. Those of other stores have no flags.
+// WithSetting returns the request with a fixed value for a setting. Those of other stores get --set.
 func (r Request) WithSetting(key, value string) Request {
 	r = r.Without(key)
 	hasFlag := param.IsSetting(setting.NameOf(key))

@@ -61,6 +61,7 @@ const (
 	TinyLimit        Kind = "tiny-limit"
 	NoQuorum         Kind = "no-quorum"
 	ReadConsistency  Kind = "read-consistency"
+	UnevenReads      Kind = "uneven-reads"
 	OwnBuild         Kind = "own-build"
 	DirtyBuild       Kind = "dirty-build"
 	RaceBuild        Kind = "race-build"
@@ -311,6 +312,10 @@ var wordings = []wording{
 		kind: ReadConsistency,
 		fact: "the compared targets differ in read consistency: {{.target}} uses the equivalent of " +
 			"read={{.read}}, {{.baseline}} of read={{.baseline_read}}",
+	},
+	{
+		kind: UnevenReads,
+		fact: "{{.target}} is not ranked against {{.other}}, because only its gets can take less than a round trip",
 	},
 	{kind: OwnBuild, fact: "topology={{.topology}} measures the raftkv that is built into raftbench, not server-bin"},
 	{kind: DirtyBuild, fact: "built with uncommitted changes: the recorded commit is not the measured code"},

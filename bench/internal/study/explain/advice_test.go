@@ -1,6 +1,7 @@
 package explain_test
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -15,20 +16,26 @@ import (
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/study/explain"
+	"raftlab/bench/stores/etcdraft"
+	"raftlab/bench/stores/hashicorp"
 	"raftlab/kv/setting"
 )
 
 // runnerFor returns the load of a command line, which is given as words such as "preset=etcd" and "clients=4". A
-// plus sign in a value stands for a space.
+// plus sign in a value stands for a space, and "preset=saved/etcd" for a copy of a preset of release 0.10.0.
 func runnerFor(t *testing.T, flags string) *study.Runner {
 	t.Helper()
 	targets := experiment.NewRegistry()
+	require.NoError(t, errors.Join(targets.AddSystem(hashicorp.System()), targets.AddSystem(etcdraft.System())))
 	req := request.Request{Program: "raftbench", Explain: true}.WithMeasure("repetitions", "4")
 	for flag := range strings.FieldsSeq(flags) {
 		key, value, _ := strings.Cut(strings.ReplaceAll(flag, "+", " "), "=")
 		if key != "preset" {
 			req = req.WithSetting(key, value)
 			continue
+		}
+		if name, ok := strings.CutPrefix(value, "saved/"); ok {
+			value = "../../experiment/testdata/saved-presets/" + name + ".yaml"
 		}
 		preset, err := experiment.LoadPreset(value, targets)
 		require.NoError(t, err)
@@ -37,7 +44,7 @@ func runnerFor(t *testing.T, flags string) *study.Runner {
 	e, m, err := resolve.Request(req, targets)
 	require.NoError(t, err)
 	run := study.NewRun(e, m)
-	run.Request = req
+	run.Request = resolve.WithOwnNames(req, targets)
 	return study.NewRunner(explain.Study{}, run, e, m)
 }
 
@@ -53,9 +60,15 @@ func TestAdviceCanBeFollowed(t *testing.T) {
 		rows   []string
 		next   string // a part of the next command
 	}{
+		"an option of a library": {
+			system: system{flags: "preset=hashicorp-raft disk-delay=64ms clients=600", gains: gains{"MaxAppendEntries=256": 2}},
+			want:   "Raise MaxAppendEntries from 64 to 256. It raises throughput 2.0x.",
+			rows:   []string{"settings MaxAppendEntries=256"},
+			next:   "--set MaxAppendEntries=256",
+		},
 		"one option moves two settings": {
 			system: system{
-				flags: "preset=hashicorp-raft", reached: "batch_count_reached append_count_reached",
+				flags: "preset=saved/hashicorp-raft disk-delay=64ms clients=600", reached: "batch_count_reached append_count_reached",
 				gains: gains{"append-count=256 batch-count=256": 2, "raft-loop=async": 3},
 			},
 			want: "Raise MaxAppendEntries from 64 to 256. It raises throughput 2.0x.",
@@ -63,17 +76,19 @@ func TestAdviceCanBeFollowed(t *testing.T) {
 			next: "--set MaxAppendEntries=256",
 		},
 		"an option stays in its range": {
-			system: system{
-				flags: "preset=hashicorp-raft append-count=512 batch-count=512", reached: "append_count_reached",
-				gains: gains{"append-count=1024 batch-count=1024": 2, "append-count=2048": 4},
-			},
-			want: "Raise MaxAppendEntries from 512 to 1024. It raises throughput 2.0x.",
-			rows: []string{"settings MaxAppendEntries=1024"},
+			system: system{flags: "preset=hashicorp-raft append-count=512", gains: gains{"MaxAppendEntries=1024": 2}},
+			want:   "Raise MaxAppendEntries from 512 to 1024. It raises throughput 2.0x.",
+			rows:   []string{"settings MaxAppendEntries=1024"},
+			next:   "--set MaxAppendEntries=1024",
 		},
-		"a unit that does not convert": {
-			system: system{flags: "preset=etcd", reached: "log_retention_reached", gains: gains{"log-retention=256MiB": 2}},
-			want:   "Raise --snapshot-catchup-entries by a factor of 4. It raises throughput 2.0x.",
-			rows:   []string{"settings --snapshot-catchup-entries ×4"},
+		"a flag of the server": {
+			system: system{flags: "preset=etcd", gains: gains{"snapshot-catchup-entries=20000": 2}},
+			want:   "Raise --snapshot-catchup-entries from 5000 to 20000. It raises throughput 2.0x.",
+			rows:   []string{"settings --snapshot-catchup-entries=20000"},
+		},
+		"an imitation's gain that no formula predicts": {
+			system: system{flags: "preset=openraft-0.9", gains: gains{"codec=zero-copy": 2, "lanes=shared": 2}},
+			want:   "No option was shown to help.",
 		},
 		"a slow join": {
 			system: system{
@@ -99,7 +114,7 @@ func TestAdviceCanBeFollowed(t *testing.T) {
 		},
 		"hardware instead of a design": {
 			system: system{
-				flags: "preset=etcd disk-delay=20ms",
+				flags: "preset=saved/etcd disk-delay=20ms",
 				gains: gains{"batching=adaptive": 3, "codec=zero-copy": 1.5, "disk-delay=10ms": 2, "clients=128": 2},
 			},
 			want: "No option was shown to help, but hardware with disk-delay=10ms raises throughput 2.0x.",
@@ -107,7 +122,7 @@ func TestAdviceCanBeFollowed(t *testing.T) {
 		},
 		"a disk with a tail": {
 			system: system{
-				flags: "preset=etcd disk-delay=4ms disk-delay-p99=12ms",
+				flags: "preset=saved/etcd disk-delay=4ms disk-delay-p99=12ms",
 				gains: gains{"disk-delay=2ms": 2, "disk-delay-p99=6ms": 1.5},
 			},
 			want: "No option was shown to help, but hardware with disk-delay=2ms disk-delay-p99=6ms raises throughput 3.0x.",
@@ -115,17 +130,21 @@ func TestAdviceCanBeFollowed(t *testing.T) {
 		},
 		"the load instead of a design": {
 			system: system{
-				flags: "preset=etcd op=get", reached: "inflight_read_rounds_reached",
+				flags: "preset=saved/etcd op=get", reached: "inflight_read_rounds_reached",
 				gains: gains{"inflight-read-rounds=4": 2, "clients=128": 2},
 			},
 			want: "No option was shown to help, but a load with clients=128 raises throughput 2.0x.",
 			rows: []string{"design inflight-read-rounds=4", "load clients=128"},
 		},
-		"the transport of a library": {
-			system: system{flags: "preset=hashicorp-raft", gains: gains{"codec=zero-copy": 2}},
-			want:   "Use codec=zero-copy in your transport. It raises throughput 2.0x.",
-			rows:   []string{"settings codec=zero-copy"},
+		"the transport of an imitation": {
+			system: system{
+				flags: "preset=openraft-0.9 link-bandwidth=1MB/s value-size=1kB value-compressibility=0.5 disk-delay=0",
+				gains: gains{"compression=zstd": 2},
+			},
+			want: "Use compression=zstd in your transport. It raises throughput 2.0x.",
+			rows: []string{"settings compression=zstd"},
 		},
+
 		"the kernel": {
 			system: system{
 				flags: "preset=etcd link-delay=9ms", reached: "tcp_buffer_reached", gains: gains{"tcp-buffer=16MiB": 2},
@@ -135,42 +154,47 @@ func TestAdviceCanBeFollowed(t *testing.T) {
 		},
 		"a dynamic window": {
 			system: system{flags: "preset=etcd-raft", reached: "grpc_window_reached", gains: gains{"grpc-window=32MiB": 4}},
-			want: "Use grpc.StaticStreamWindowSize=33554432 B. It raises throughput 4.0x. " +
-				"Give grpc.StaticConnWindowSize the same value as grpc.StaticStreamWindowSize.",
-			rows: []string{"settings grpc.StaticStreamWindowSize=33554432 B"},
-			next: "--set grpc.StaticStreamWindowSize=33554432",
+			want:   "Use grpc-window=32MiB (StaticStreamWindowSize and StaticConnWindowSize). It raises throughput 4.0x.",
+			rows:   []string{"settings grpc-window=32MiB (StaticStreamWindowSize and StaticConnWindowSize)"},
+			next:   "--grpc-window 32MiB",
 		},
-		"an option that stands for one design": {
-			system: system{flags: "preset=etcd-raft", gains: gains{"raft-loop=async": 2}},
-			want: "Set AsyncStorageWrites to true. It raises throughput 2.0x. AsyncStorageWrites was measured with " +
-				"raftkv's loop, in which one fsync covers all pending writes. The library's documented rule makes " +
-				"followers sync twice per write, which can undo the gain, so decide by raft.MustSync " +
-				"(pitfall 7 in docs/pitfalls.md).",
-			rows: []string{"settings AsyncStorageWrites=true"},
-			next: "--set AsyncStorageWrites=true",
+		"a static window is undone": {
+			system: system{flags: "preset=etcd-raft grpc-window=64KiB", gains: gains{"grpc-window=0": 4}},
+			want: "Use grpc-window=0 (remove both StaticStreamWindowSize and StaticConnWindowSize). " +
+				"It raises throughput 4.0x.",
+			rows: []string{"settings grpc-window=0 (remove both StaticStreamWindowSize and StaticConnWindowSize)"},
 		},
-		"no stream workers": {
-			system: system{
-				flags: "preset=etcd-raft", reached: "client_calls_beyond_workers", gains: gains{"stream-workers=256": 2},
-			},
-			want: "Use grpc.NumStreamWorkers=256. It raises throughput 2.0x.",
-			rows: []string{"settings grpc.NumStreamWorkers=256"},
+
+		"an option that is no number": {
+			system: system{flags: "preset=etcd-raft", gains: gains{"AsyncStorageWrites=true": 2}},
+			want:   "Set AsyncStorageWrites to true. It raises throughput 2.0x.",
+			rows:   []string{"settings AsyncStorageWrites=true"},
+			next:   "--set AsyncStorageWrites=true",
 		},
+
+		"an option whose default depends on another": {
+			system: system{flags: "preset=etcd-raft", gains: gains{"MaxCommittedSizePerReady=64MiB": 2}},
+			want:   "Set MaxCommittedSizePerReady to 64MiB. It raises throughput 2.0x.",
+			rows:   []string{"settings MaxCommittedSizePerReady=64MiB"},
+		},
+
 		"a flag is undone to the value of the preset": {
-			system: system{flags: "preset=hashicorp-raft inflight-messages=128", gains: gains{"inflight-messages=2": 4}},
+			system: system{flags: "preset=hashicorp-raft inflight-messages=128", gains: gains{"MaxRPCsInFlight=2": 4}},
 			want:   "Lower MaxRPCsInFlight from 128 to 2. It raises throughput 4.0x.",
 			rows:   []string{"settings MaxRPCsInFlight=2"},
 		},
 		"a flag is undone although it is no option": {
-			system: system{flags: "preset=etcd batching=linger", gains: gains{"batching=none": 2, "batching=greedy": 3}},
-			want:   "Use batching=none. It raises throughput 2.0x.",
-			rows:   []string{"settings batching=none"},
+			system: system{flags: "preset=etcd MaxInflightMsgs=2", gains: gains{"MaxInflightMsgs=512": 2}},
+			want:   "Raise MaxInflightMsgs from 2 to 512. It raises throughput 2.0x.",
+			rows:   []string{"settings MaxInflightMsgs=512"},
 		},
+
 		"a flag for some nodes is undone": {
-			system: system{flags: "preset=etcd inflight-messages@1=3", gains: gains{"inflight-messages@1=512": 2}},
-			want:   "Use inflight-messages@1=512. It raises throughput 2.0x.",
-			rows:   []string{"settings inflight-messages@1=512"},
+			system: system{flags: "inflight-messages@1=3", gains: gains{"inflight-messages@1=256": 2}},
+			want:   "Use inflight-messages@1=256 (MaxInflightMsgs). It raises throughput 2.0x.",
+			rows:   []string{"settings inflight-messages@1=256 (MaxInflightMsgs)"},
 		},
+
 		"flags that help only if both are undone": {
 			system: system{
 				flags: "storage=wal raft-loop=serial batching=none lanes=shared packing=entry append-count=1",
@@ -181,15 +205,22 @@ func TestAdviceCanBeFollowed(t *testing.T) {
 		},
 		"a flag is undone only as far as it helps": {
 			system: system{
-				flags: "preset=hashicorp-raft log-retention=32KiB", reached: "log_retention_reached",
-				gains: gains{"log-retention=128KiB": 1.5, "log-retention=512KiB": 2, "log-retention=64MiB": 2.1},
+				flags: "preset=hashicorp-raft TrailingLogs=10",
+				gains: gains{"TrailingLogs=40": 1.5, "TrailingLogs=160": 2, "TrailingLogs=10240": 2.1},
 			},
-			want: "Raise TrailingLogs by a factor of 16. It raises throughput 2.0x.",
-			rows: []string{"settings TrailingLogs ×16"},
+			want: "Raise TrailingLogs from 10 to 160. It raises throughput 2.0x.",
+			rows: []string{"settings TrailingLogs=160"},
 		},
+		"an append of a library that does not fit": {
+			system: system{flags: "preset=etcd-raft MaxSizePerMsg=4MiB", cures: "MaxSizePerMsg=1MiB"},
+			want: "The load fails as it is, but works with MaxSizePerMsg=1MiB. " +
+				"The baseline stalls on appends above 4MiB, which MaxSizePerMsg=2MiB avoids.",
+			rows: []string{"settings MaxSizePerMsg=1MiB"},
+		},
+
 		"the smallest step that makes the load work": {
 			system: system{
-				flags: "preset=hashicorp-raft log-retention=32KiB", cures: "log-retention=128KiB log-retention=64MiB",
+				flags: "preset=saved/hashicorp-raft log-retention=32KiB", cures: "log-retention=128KiB log-retention=64MiB",
 			},
 			want: "The load fails as it is, but works with TrailingLogs ×4. The baseline stalls on appends above 4MiB.",
 			rows: []string{"settings TrailingLogs ×4"},
@@ -241,14 +272,14 @@ func TestAdviceCanBeFollowed(t *testing.T) {
 			next: "--chunking fragment",
 		},
 		"a request far above its limit": {
-			system: system{flags: "preset=etcd value-size=29MB", cures: "max-request-size=48MiB"},
+			system: system{flags: "preset=saved/etcd value-size=29MB", cures: "max-request-size=48MiB"},
 			want: "The load fails as it is, but works with --max-request-bytes=50331648 B. " +
 				"The baseline stalls on appends above 4MiB.",
 			rows: []string{"settings --max-request-bytes=50331648 B"},
 			next: "--set --max-request-bytes=50331648",
 		},
 		"a value far above two limits": {
-			system: system{flags: "preset=etcd-raft value-size=29MB", cures: "max-message-size=32MiB"},
+			system: system{flags: "preset=saved/etcd-raft value-size=29MB", cures: "max-message-size=32MiB"},
 			want: "The load fails as it is, but works with grpc.MaxRecvMsgSize=33554432 B max-request-size=32760KiB. " +
 				"The baseline stalls on appends above 4MiB, which append-size=2MiB avoids.",
 			rows: []string{"settings grpc.MaxRecvMsgSize=33554432 B max-request-size=32760KiB"},
@@ -260,44 +291,44 @@ func TestAdviceCanBeFollowed(t *testing.T) {
 			rows: []string{"settings max_payload_entries=75"},
 		},
 		"only another design handles the load": {
-			system: system{flags: "preset=etcd", cures: "inflight-bytes=16MiB"},
+			system: system{flags: "preset=saved/etcd", cures: "inflight-bytes=16MiB"},
 			want: "The load fails, and no option was shown to help. It works with inflight-bytes=16MiB (design). " +
 				"The baseline stalls on appends above 4MiB.",
 			rows: []string{"design inflight-bytes=16MiB"},
 		},
 		"an election under a stalled disk": {
-			system: system{flags: "preset=etcd " + stall, calms: "election-ticks=40", gains: gains{"election-ticks=40": 0.5}},
+			system: system{flags: "preset=etcd " + stall, calms: "ElectionTick=40", gains: gains{"ElectionTick=40": 0.5}},
 			want: "To avoid the election, raise --election-timeout from 1000 to 4000 ms. " +
 				"That lowers throughput by 50%, and slows a real failover.",
 			rows: []string{"timeout --election-timeout=4000 ms"},
 			next: "--set --election-timeout=4000",
 		},
 		"an election beside an option that helps": {
-			system: system{flags: "preset=openraft-0.9 " + stall, calms: "election-ticks=40", gains: gains{"lanes=shared": 2}},
-			want: "Use lanes=shared in your transport. It raises throughput 2.0x. To avoid the election, " +
-				"raise election_timeout_min from 1000 to 4000 ms. That slows a real failover.",
-			rows: []string{"settings lanes=shared", "timeout election_timeout_min=4000 ms"},
+			system: system{flags: "preset=etcd-raft " + stall, calms: "ElectionTick=40", gains: gains{"PreVote=true": 2}},
+			want: "Set PreVote to true. It raises throughput 2.0x. To avoid the election, " +
+				"raise ElectionTick from 10 to 40. That slows a real failover.",
+			rows: []string{"settings PreVote=true", "timeout ElectionTick=40"},
 		},
+
 		"an election that the library would not hold": {
-			system: system{
-				flags: "preset=hashicorp-raft " + stall, calms: "election-ticks=40", gains: gains{"election-ticks=40": 2},
-			},
+			system: system{flags: "preset=ratis", calms: "election-ticks=40", gains: gains{"election-ticks=40": 2}},
 			want: "These results may not apply to your software: the baseline had an election, " +
 				"and the preset's elections are raftkv's. No option was shown to help.",
 		},
+
 		"an election timeout in ticks": {
-			system: system{flags: "preset=etcd-raft " + stall, calms: "election-ticks=40"},
+			system: system{flags: "preset=etcd-raft " + stall, calms: "ElectionTick=40"},
 			want:   "To avoid the election, raise ElectionTick from 10 to 40. That slows a real failover.",
 			rows:   []string{"timeout ElectionTick=40"},
 		},
 		"an election that makes the load fail": {
-			system: system{flags: "preset=etcd " + stall, calms: "election-ticks=40", cures: "election-ticks=40"},
+			system: system{flags: "preset=etcd " + stall, calms: "ElectionTick=40", cures: "ElectionTick=40"},
 			want: "The load fails as it is, but works with --election-timeout=4000 ms. " +
 				"A longer election timeout slows a real failover.",
 			rows: []string{"timeout --election-timeout=4000 ms"},
 		},
 		"an election that a longer timeout does not avoid": {
-			system: system{flags: "preset=etcd " + stall, reached: "elections_won", gains: gains{"election-ticks=40": 2}},
+			system: system{flags: "preset=etcd " + stall, reached: "elections_won", gains: gains{"ElectionTick=40": 2}},
 			want:   "No option was shown to help.",
 		},
 	} {
@@ -312,7 +343,7 @@ func TestAdviceCanBeFollowed(t *testing.T) {
 
 func TestOptionStandsOnlyForItsValues(t *testing.T) {
 	roles := map[string]setting.Role{}
-	for _, c := range runnerFor(t, "preset=etcd-raft").Matrix.Changes(map[string]uint64{results.CounterCommands: 1}) {
+	for _, c := range runnerFor(t, "preset=saved/etcd-raft").Matrix.Changes(map[string]uint64{results.CounterCommands: 1}) {
 		if c.Name() == "raft-loop" {
 			roles[c.Fields[0].Value] = c.Role
 		}
@@ -340,7 +371,7 @@ func TestLongerTimeoutIsTriedOnlyAfterNeedlessElection(t *testing.T) {
 }
 
 func TestTimeoutIsLeftAloneWithoutAnOptionForIt(t *testing.T) {
-	m := runnerFor(t, "preset=hashicorp-raft election-ticks=3 tick=20ms").Matrix
+	m := runnerFor(t, "preset=ratis election-ticks=3 tick=20ms").Matrix
 	for _, c := range slices.Concat(m.Reversals(), m.Changes(map[string]uint64{"elections_won": 1})) {
 		assert.NotContains(t, []string{"election-ticks", "tick"}, c.Name())
 	}
@@ -348,14 +379,14 @@ func TestTimeoutIsLeftAloneWithoutAnOptionForIt(t *testing.T) {
 
 func TestCompactionIsTriedOnlyAfterSnapshot(t *testing.T) {
 	isCompaction := func(c experiment.Change) bool { return c.Name() == "log-compaction" }
-	m := runnerFor(t, "preset=hashicorp-raft").Matrix
+	m := runnerFor(t, "preset=saved/hashicorp-raft").Matrix
 	for counter, want := range map[string]bool{"log_retention_reached": false, "snapshots_taken": true} {
 		assert.Equal(t, want, slices.ContainsFunc(m.Changes(map[string]uint64{counter: 1}), isCompaction), counter)
 	}
 }
 
 func TestInterruptedRunDoesNotAdoptLongerTimeout(t *testing.T) {
-	r, _ := system{flags: "preset=etcd", calms: "election-ticks=40"}.explain(t)
+	r, _ := system{flags: "preset=etcd", calms: "ElectionTick=40"}.explain(t)
 	require.Contains(t, r.Findings.Next.Line, "--set --election-timeout=4000")
 
 	r.Run.Trials = slices.DeleteFunc(r.Run.Trials, func(t results.Trial) bool { return t.Repetition > 1 })
@@ -364,7 +395,7 @@ func TestInterruptedRunDoesNotAdoptLongerTimeout(t *testing.T) {
 
 func TestFlagWithUsualValueIsNotUndone(t *testing.T) {
 	assert.Empty(t, runnerFor(t, "batching=greedy chunk-size=auto").Matrix.Reversals())
-	assert.Empty(t, runnerFor(t, "preset=etcd batching=none").Matrix.Reversals())
+	assert.Empty(t, runnerFor(t, "preset=etcd inflight-messages=512").Matrix.Reversals())
 }
 
 // A report could not name such a change.
@@ -374,7 +405,7 @@ func TestRunWithoutValuesOfChangeIsInvalid(t *testing.T) {
 		"params": func(r *results.Run) { r.Variants[1].Params = nil },
 		"axes":   func(r *results.Run) { r.Experiment.Axes = nil },
 	} {
-		r, _ := system{flags: "preset=etcd", cures: "inflight-bytes=16MiB"}.explain(t)
+		r, _ := system{flags: "preset=saved/etcd", cures: "inflight-bytes=16MiB"}.explain(t)
 		require.NoError(t, r.Run.Validate())
 		edit(r.Run)
 		assert.ErrorContains(t, r.Run.Validate(), "does not record its changes", name)

@@ -191,7 +191,7 @@ func TestConclusions(t *testing.T) {
 				gains: gains{"tcp-buffer=16MiB grpc-window=32MiB": 4, "link-delay=1ms": 2},
 			},
 			want: `^Use tcp-buffer=16MiB grpc-window=32MiB \(`,
-			rows: []string{"settings tcp-buffer=16MiB grpc-window=32MiB (StaticStreamWindowSize)"},
+			rows: []string{"settings tcp-buffer=16MiB grpc-window=32MiB (StaticStreamWindowSize and StaticConnWindowSize)"},
 		},
 		"two limits beside a timeout": {
 			system: system{
@@ -200,7 +200,7 @@ func TestConclusions(t *testing.T) {
 				gains:    gains{"tcp-buffer=16MiB grpc-window=32MiB": 4, "attempt-timeout=250ms": 0.1},
 			},
 			want: `^Use tcp-buffer=16MiB grpc-window=32MiB \(`,
-			rows: []string{"settings tcp-buffer=16MiB grpc-window=32MiB (StaticStreamWindowSize)"},
+			rows: []string{"settings tcp-buffer=16MiB grpc-window=32MiB (StaticStreamWindowSize and StaticConnWindowSize)"},
 		},
 		"the two halves of pipelining": {
 			system: system{

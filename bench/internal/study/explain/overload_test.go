@@ -48,10 +48,8 @@ func TestOverloadedCatchUpIsRankedByCatchUp(t *testing.T) {
 }
 
 func TestNoDesignIsTriedIfAnOptionEndsTheOverload(t *testing.T) {
-	s := system{
-		flags: "preset=etcd op=get link-delay=1ms rate=1040", reached: "inflight_read_rounds_reached tcp_buffer_reached",
-	}
-	for option, isDesignTried := range map[string]bool{"": true, "tcp-buffer=16MiB": false} {
+	s := system{flags: "preset=saved/hashicorp-raft disk-delay=64ms rate=1040", reached: "append_count_reached"}
+	for option, isDesignTried := range map[string]bool{"": true, "append-count=256": false} {
 		screening := &labtest.Lab{Complete: func(j lab.Job, t *results.Trial) {
 			s.complete(j, t)
 			t.Overloaded = !has(j, option)

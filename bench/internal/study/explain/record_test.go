@@ -106,7 +106,7 @@ func TestArithmeticIsReported(t *testing.T) {
 			want:       "clients=8 2k c" + estimates,
 		},
 		"an option is named once": {
-			flags: "preset=hashicorp-raft clients=8", arithmetic: results.Arithmetic{Ceilings: ceilings},
+			flags: "preset=saved/hashicorp-raft clients=8", arithmetic: results.Arithmetic{Ceilings: ceilings},
 			want: "By arithmetic ops/s MaxAppendEntries 1.2k a clients=8 2k c tcp_wmem/tcp_rmem@2 100k d" + estimates,
 		},
 		"open loop": {
@@ -142,7 +142,7 @@ func TestArithmeticIsReported(t *testing.T) {
 			want:  "snapshot 2 s f",
 		},
 		"far below": {
-			flags: "preset=hashicorp-raft", arithmetic: results.Arithmetic{Ceilings: ceilings[1:]},
+			flags: "preset=saved/hashicorp-raft", arithmetic: results.Arithmetic{Ceilings: ceilings[1:]},
 			want: "MaxAppendEntries 1.5k b",
 			gap:  "The baseline reaches only 67% of the 1.5k ops/s that MaxAppendEntries allows by arithmetic.",
 		},

@@ -30,7 +30,7 @@ func (s system) screened(t *testing.T) []string {
 const fullLink = "link-bandwidth=10MB/s link-delay=1ms value-size=10kB keys=10 "
 
 // Both the link and the clients, which wait for the disk, allow about 1,050 ops/s.
-const fullLinkAndDisk = "preset=etcd disk-delay=20ms clients=42 link-bandwidth=1100kB/s value-size=1kB keys=10"
+const fullLinkAndDisk = "preset=saved/etcd disk-delay=20ms clients=42 link-bandwidth=1100kB/s value-size=1kB keys=10"
 
 func TestFullLinkLeavesRoomOnlyForAFasterOne(t *testing.T) {
 	s := system{flags: fullLink, reached: "chunk_size_reached log_retention_reached inflight_messages_reached"}
@@ -105,17 +105,17 @@ func TestOnlyWhatCanHelpIsTried(t *testing.T) {
 		"a single client": {system: system{flags: "storage=wal disk-delay=500us clients=1"}, tried: "clients=4"},
 
 		"a design to which the arithmetic points": {
-			system: system{flags: "preset=etcd disk-delay=20ms"}, tried: "batching=adaptive", left: "lanes=shared",
+			system: system{flags: "preset=saved/etcd disk-delay=20ms"}, tried: "batching=adaptive", left: "lanes=shared",
 		},
 		"a design that would lower the latency": {
 			system: system{
-				flags:     "preset=hashicorp-raft disk-delay=4ms rate=1000 link-bandwidth=2MB/s value-size=1kB keys=10",
+				flags:     "preset=saved/hashicorp-raft disk-delay=4ms rate=1000 link-bandwidth=2MB/s value-size=1kB keys=10",
 				tailGains: gains{},
 			},
 			tried: "raft-loop=blocking",
 		},
 		"a design to which a counter points": {
-			system: system{flags: "preset=etcd op=get", reached: "inflight_read_rounds_reached"},
+			system: system{flags: "preset=saved/etcd op=get", reached: "inflight_read_rounds_reached"},
 			tried:  "inflight-read-rounds=4",
 		},
 		"no design if an option helps": {
@@ -123,14 +123,14 @@ func TestOnlyWhatCanHelpIsTried(t *testing.T) {
 				flags: "preset=etcd disk-delay=10ms link-delay=1ms", reached: "tcp_buffer_reached",
 				gains: gains{"tcp-buffer=16MiB": 1.2},
 			},
-			left: "batching=adaptive",
+			left: "AsyncStorageWrites=true",
 		},
 		"no design if two options help together": {
 			system: system{
-				flags: "preset=etcd disk-delay=10ms link-delay=1ms", reached: "tcp_buffer_reached log_retention_reached",
-				gains: gains{"tcp-buffer=16MiB log-retention=256MiB": 1.2},
+				flags: "preset=etcd disk-delay=10ms link-delay=1ms", reached: "tcp_buffer_reached",
+				gains: gains{"tcp-buffer=16MiB snapshot-count=40000": 1.2},
 			},
-			left: "batching=adaptive",
+			left: "AsyncStorageWrites=true",
 		},
 		"no undoing of all flags if one makes the load work": {
 			system: system{flags: "batching=none packing=entry", cures: "batching=greedy"},

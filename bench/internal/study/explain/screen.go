@@ -108,7 +108,11 @@ func Screen(ctx context.Context, load *study.Runner, execute Executor, notify fu
 		return nil, s.skipErr
 	}
 	if s.stalls() { // every cure gains alike, and smaller appends need a change only on the leader
-		shortens := func(a attempt) bool { return slices.Contains(param.AppendLimits, a.Name()) }
+		shortens := func(a attempt) bool {
+			return slices.ContainsFunc(param.AppendLimits, func(key string) bool {
+				return s.load.Matrix.Variants[0].NameOf(key) == a.Name()
+			})
+		}
 		promising = append(xslices.Filter(promising, shortens), slices.DeleteFunc(promising, shortens)...)
 	}
 	best, rest := shortlist(promising)
@@ -169,8 +173,17 @@ func (s *screening) candidates(changes []experiment.Change) [][]experiment.Chang
 	all := slices.Concat(slices.Collect(slices.Chunk(changes, 1)), s.outlook.pairs(changes))
 	return xslices.Filter(all, func(parts []experiment.Change) bool {
 		c := experiment.Combine(parts)
-		return c.Role == setting.RoleGuarantee || s.outlook.maxSpeedup(c) >= minSpeedup
+		return s.mayRecommend(c) && (c.Role == setting.RoleGuarantee || s.outlook.maxSpeedup(c) >= minSpeedup)
 	})
+}
+
+// mayRecommend reports whether a trial of a change would tell anything about the user's software. If raftkv imitates
+// that, a gain may be raftkv's alone, unless a formula predicts it.
+func (s *screening) mayRecommend(c experiment.Change) bool {
+	_, imitates := s.load.Matrix.Imitation()
+	isChoice := attempt{Change: c}.isChoice()
+	curesLimit := s.baseline.Limit != nil // the sizes of the messages say what does
+	return !imitates || !isChoice || curesLimit || s.outlook.pointsTo(c)
 }
 
 // hasRemedy reports whether a setting that the user can choose has helped.
@@ -226,7 +239,7 @@ func (s *screening) wouldMislead(c experiment.Change) bool {
 		return step.Action.AddsNode()
 	})
 	hasFurtherSnapshots := s.baseline.Counters[results.CounterSnapshotsTaken] > uint64(len(joins))
-	return c.Name() == param.LogRetention.Name && len(joins) > 0 && !hasFurtherSnapshots
+	return c.Name() == m.Variants[0].NameOf(param.LogRetention.Name) && len(joins) > 0 && !hasFurtherSnapshots
 }
 
 // dependsOnMachine reports whether the speed of the machine matters to the baseline. However busy its CPUs are, it
@@ -274,7 +287,10 @@ func combineEach(candidates [][]experiment.Change) []experiment.Change {
 // tryTogether makes several changes at once. It returns nothing if the best one alone, with the given speedup, does
 // as well, or if the arithmetic leaves no room for more.
 func (s *screening) tryTogether(ctx context.Context, parts []experiment.Change, alone float64) ([]attempt, error) {
-	if len(parts) < 2 || math.IsInf(alone, 1) || s.outlook.maxSpeedup(experiment.Combine(parts)) < minSpeedup*alone {
+	if len(parts) < 2 || math.IsInf(alone, 1) {
+		return nil, nil
+	}
+	if c := experiment.Combine(parts); !s.mayRecommend(c) || s.outlook.maxSpeedup(c) < minSpeedup*alone {
 		return nil, nil
 	}
 	all, err := s.tryParts(ctx, parts)

@@ -18,7 +18,7 @@ import (
 
 func TestErrorInAnyRoundEndsTheScreening(t *testing.T) {
 	s := system{
-		flags:   "preset=etcd disk-delay=10ms link-delay=1ms lanes=shared packing=packed",
+		flags:   "preset=etcd disk-delay=10ms link-delay=1ms lanes=shared PreVote=false",
 		reached: "tcp_buffer_reached log_retention_reached",
 	}
 	for i, name := range []string{"the baseline", "single changes", "all flags undone", "all limits relaxed", "designs"} {

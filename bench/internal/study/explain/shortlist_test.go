@@ -85,7 +85,7 @@ func TestOnlyTheBestChangesAreConfirmed(t *testing.T) {
 		},
 		"an option beside a design for the same setting": {
 			system: system{
-				flags: "preset=etcd-raft disk-delay=4ms link-delay=1ms",
+				flags: "preset=saved/etcd-raft disk-delay=4ms link-delay=1ms",
 				gains: gains{"raft-loop=early-apply": 2}, tailGains: gains{"raft-loop=async": 3},
 			},
 			want: []string{"raft-loop=async", "raft-loop=early-apply"},

@@ -1,0 +1,33 @@
+package hashicorp
+
+import (
+	"strconv"
+
+	"raftlab/bench/target"
+)
+
+// design describes the library for the arithmetic of --explain.
+func design(settings any) target.Design {
+	s := settings.(*Settings)
+	raftkv := map[string]string{
+		"raft-loop":        "serial", // the leader syncs before it sends, and a follower syncs each append
+		"packing":          "entry",
+		"failure-detector": "timeout",
+		"log-compaction":   "unconditional",
+		"append-count":     strconv.Itoa(s.MaxAppendEntries),
+		// A proposal may have one entry more, but the leader sends only one append for it.
+		"batch-count":       strconv.Itoa(s.MaxAppendEntries),
+		"inflight-messages": strconv.Itoa(s.MaxRPCsInFlight),
+		"read":              "lease", // see Node.Get
+	}
+	if s.Transport == "grpc" {
+		delete(raftkv, "inflight-messages") // no option changes its 22
+		raftkv["chunking"] = "none"
+		raftkv["max-message-size"] = s.MaxMessageSize.String()
+	}
+	if s.ChunkSize > 0 {
+		raftkv["chunking"] = "paced"
+		raftkv["chunk-size"] = s.ChunkSize.String()
+	}
+	return target.Design{Raftkv: raftkv, RetainedEntries: s.TrailingLogs}
+}
