@@ -1,4 +1,4 @@
-package presettest
+package librarytest
 
 import (
 	"flag"

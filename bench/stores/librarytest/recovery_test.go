@@ -1,4 +1,4 @@
-package presettest
+package librarytest
 
 import (
 	"testing"
@@ -8,11 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/results"
-	"raftlab/bench/stores/internal/storestest"
 )
-
-// These tests check the ways in which the recovery of a library differs from that of its preset. The
-// presets and docs/tuning.md state them.
 
 // holdsElection reports whether the events cause an election. The same node may win it again, but it has
 // then failed the puts that were waiting.
@@ -27,30 +23,26 @@ func holdsElection(t *testing.T, subject, events string) bool {
 // The stalls last five times the default timeouts.
 func TestStalledDiskCausesNoElectionInHashicorp(t *testing.T) {
 	const leader = "stall-disk leader at 1s for 5s"
-	assert.False(t, holdsElection(t, hashicorpTarget, leader))
-	assert.False(t, holdsElection(t, hashicorpTarget, "stall-disk 2 at 1s for 5s; stall-disk 3 at 1s for 5s"))
-	assert.True(t, holdsElection(t, hashicorpPreset, leader))
+	assert.False(t, holdsElection(t, hashicorpPreset, leader))
+	assert.False(t, holdsElection(t, hashicorpPreset, "stall-disk 2 at 1s for 5s; stall-disk 3 at 1s for 5s"))
 }
 
 // The partitions end before a follower's timeout of 4 s, so only the lease can depose the leader.
 func TestPartitionedLeaderStepsDownAfterItsLease(t *testing.T) {
 	const (
-		shortLease = hashicorpTarget + " --set heartbeat-timeout=4s --set leader-lease-timeout=500ms"
-		longLease  = hashicorpTarget + " --set heartbeat-timeout=4s --set leader-lease-timeout=2s"
+		shortLease = hashicorpPreset + " --set heartbeat-timeout=4s --set leader-lease-timeout=500ms"
+		longLease  = hashicorpPreset + " --set heartbeat-timeout=4s --set leader-lease-timeout=2s"
 	)
 	assert.False(t, holdsElection(t, shortLease, "partition leader at 1s for 400ms"))
 	assert.True(t, holdsElection(t, shortLease, "partition leader at 1s for 600ms"))
 	assert.False(t, holdsElection(t, longLease, "partition leader at 1s for 1800ms"))
 	assert.True(t, holdsElection(t, longLease, "partition leader at 1s for 2200ms"))
-	assert.False(t, holdsElection(t, hashicorpPreset+" --election-ticks 40", "partition leader at 1s for 2200ms"))
 }
 
-// raftkv cannot turn PreVote off.
 func TestReturningFollowerDeposesTheLeaderWithoutPreVote(t *testing.T) {
 	const partition = "partition follower at 1s for 5s"
-	assert.True(t, holdsElection(t, etcdRaftTarget, partition))
-	assert.False(t, holdsElection(t, etcdRaftTarget+" --set pre-vote=true", partition))
-	assert.False(t, holdsElection(t, etcdRaftPreset, partition))
+	assert.True(t, holdsElection(t, etcdRaftPreset, partition))
+	assert.False(t, holdsElection(t, etcdRaftPreset+" --set pre-vote=true", partition))
 }
 
 // A leader that is cut off does not learn of its successor. Its clients must, or the downtime would be the length of
@@ -58,24 +50,21 @@ func TestReturningFollowerDeposesTheLeaderWithoutPreVote(t *testing.T) {
 func TestDowntimeEndsWithTheElection(t *testing.T) {
 	const load = " --link-delay 1ms --disk-delay 1ms -c 1 --think-time 10ms --keys 10 -d 30s"
 	for _, fault := range []string{"partition", "stall-disk"} {
-		trials := simulate(t, 1, etcdRaftTarget+load, fault+" leader at 1s for 25s")
+		trials := simulate(t, 1, etcdRaftPreset+load, fault+" leader at 1s for 25s")
 		assert.Less(t, time.Duration(median(t, results.MetricDowntime, trials)), 15*time.Second, fault)
 	}
 }
 
 // The leader's backoff has reached 10 s by the time that its follower returns.
-func TestHashicorpCatchesUpLongAfterItsPreset(t *testing.T) {
+func TestHashicorpBacksOffBeforeACatchUp(t *testing.T) {
 	const load = " --link-delay 10ms --disk-delay 2ms --rate 20 --keys 10 -d 30s"
-	catchUpSeconds := func(subject string) float64 {
-		return median(t, results.MetricCatchUp, simulate(t, 1, subject+load, longOutage.events))
-	}
-	assert.Greater(t, catchUpSeconds(hashicorpTarget), 5.0)
-	assert.Less(t, catchUpSeconds(hashicorpPreset), 2.0)
+	trials := simulate(t, 1, hashicorpPreset+load, "kill follower at 1s; restart killed at 13s")
+	assert.Greater(t, median(t, results.MetricCatchUp, trials), 5.0)
 }
 
 func TestExplainNamesPreVoteForAReturningFollower(t *testing.T) {
-	_, output, err := storestest.Try(t, etcdRaftTarget+" --explain --cores 0 --storage wal --disk-delay 2ms "+
+	_, output, err := tryRun(t, etcdRaftPreset+" --explain --cores 0 --storage wal --disk-delay 2ms "+
 		"--link-delay 25ms --rate 50 --keys 10 -d 9s", "partition follower at 1s for 4s")
 	require.NoError(t, err, output)
-	assert.Regexp(t, `(?m)^ +settings +pre-vote=true \(PreVote\)`, output, "it must be among the confirmed changes")
+	assert.Regexp(t, `(?m)^ +settings +PreVote=true`, output, "it must be among the confirmed changes")
 }

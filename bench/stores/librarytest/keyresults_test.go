@@ -1,4 +1,4 @@
-package presettest
+package librarytest
 
 import (
 	"fmt"
@@ -15,13 +15,11 @@ import (
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 	"raftlab/bench/internal/study/all"
-	"raftlab/bench/stores/internal/storestest"
 )
 
-// The subjects of the table besides the presets that have a real target.
+// The subjects of the table besides the real libraries.
 const (
 	raftkv         = "--target raftkv"
-	etcdPreset     = "--preset etcd"
 	openRaftPreset = "--preset openraft-0.9"
 	ratisPreset    = "--preset ratis"
 )
@@ -30,10 +28,7 @@ const (
 var subjects = []struct{ heading, flags string }{
 	{heading: "raftkv", flags: raftkv},
 	{heading: "`etcd-raft`", flags: etcdRaftPreset},
-	{heading: "real", flags: etcdRaftTarget},
 	{heading: "`hashicorp-raft`", flags: hashicorpPreset},
-	{heading: "real", flags: hashicorpTarget},
-	{heading: "`etcd`", flags: etcdPreset},
 	{heading: "`openraft-0.9`", flags: openRaftPreset},
 	{heading: "`ratis`", flags: ratisPreset},
 }
@@ -49,21 +44,18 @@ type keyResult struct {
 
 const simulated = "--topology simulated --cores 0 --storage wal --repetitions 4 "
 
-// underEachPreset returns the variants for a change that needs code of your own.
-func underEachPreset(flags string) map[string]string {
-	return map[string]string{
-		raftkv: flags, etcdRaftPreset: flags, hashicorpPreset: flags,
-		etcdPreset: flags, openRaftPreset: flags, ratisPreset: flags,
-	}
+const varying = " --disk-delay 2ms --disk-delay-p99 6ms"
+
+// onRaftkv returns the variants for a change that no library has.
+func onRaftkv(flags string) map[string]string {
+	return map[string]string{raftkv: flags, openRaftPreset: flags, ratisPreset: flags}
 }
 
-// A real library has no unary transport, but it waits for each response if it may have only one append in flight.
+// Without a unary transport, a library waits for each response if it may have only one append in flight.
 var oneRPCAtATime = map[string]string{
 	raftkv:          "--peer-transport stream,unary",
-	etcdRaftPreset:  "--vary MaxInflightMsgs=256,1",
-	etcdRaftTarget:  "--vary max-inflight-msgs=256,1",
+	etcdRaftPreset:  "--peer-transport stream,unary",
 	hashicorpPreset: "--vary MaxRPCsInFlight=2,1",
-	hashicorpTarget: "--vary max-rpcs-in-flight=2,1",
 	openRaftPreset:  "--peer-transport stream --inflight-messages 256,1",
 	ratisPreset:     "--vary raft.grpc.server.leader.outstanding.appends.max=8,1",
 }
@@ -77,20 +69,18 @@ const (
 )
 
 // Code in front of a library can propose several commands only as one entry, so the baseline does that too.
-var waitForWrites = underEachPreset("--packing packed --batching greedy,adaptive")
+var waitForWrites = onRaftkv("--packing packed --batching greedy,adaptive")
 
-// The recipe for responding early builds on AsyncStorageWrites, so it applies to no other library.
-var earlyApply = map[string]string{
-	raftkv:         "--raft-loop async,early-apply",
-	etcdRaftPreset: "--raft-loop async,early-apply",
-}
+var earlyApply = map[string]string{raftkv: "--raft-loop async,early-apply"}
 
 var keyResults = []keyResult{
 	{
 		change: "**1.** Appends as large as the limit instead of half", metric: results.MetricThroughput,
-		load: simulated + "-c 512 --link-delay 5ms --max-message-size 32KiB --append-size 16KiB,32KiB",
+		load: simulated + "-c 512 --link-delay 5ms --max-message-size 32KiB",
 		variants: map[string]string{
-			raftkv: "--chunking none --packing entry --inflight-messages 1", etcdRaftPreset: "",
+			raftkv:          "--chunking none --packing entry --inflight-messages 1 --append-size 16KiB,32KiB",
+			etcdRaftPreset:  "--set MaxCommittedSizePerReady=64MiB --vary MaxSizePerMsg=16KiB,32KiB",
+			hashicorpPreset: "--set transport=grpc --vary MaxAppendEntries=64,128", // of 256 B each
 		},
 	},
 	{
@@ -105,19 +95,22 @@ var keyResults = []keyResult{
 	},
 	{
 		change: "**3.** Chunks of 64 KiB instead of 32 KiB, in real time", metric: results.MetricThroughput,
-		load: "--storage memory --value-size 2MiB -c 2 --keys 4 --repetitions 8 " +
-			"--chunking fragment --chunk-size 32KiB,64KiB",
-		variants: map[string]string{raftkv: "", etcdRaftPreset: "", hashicorpPreset: ""}, // others have no grpc-go
+		load: "--storage memory --value-size 2MiB -c 2 --keys 4 --repetitions 8 --chunk-size 32KiB,64KiB",
+		variants: map[string]string{ // the others have no grpc-go
+			raftkv:          "",
+			etcdRaftPreset:  "--topology in-process --chunking fragment --set snapshot-count=20 --set snapshot-catchup-entries=20",
+			hashicorpPreset: "--topology in-process --set transport=grpc --max-message-size 8MiB",
+		},
 	},
 	{
 		change: "**4.** Paced chunks of 32 KiB", metric: smallPutP99,
 		load:     mixedSizes + "--chunk-size 32KiB",
-		variants: underEachPreset("--chunking fragment,paced"),
+		variants: onRaftkv("--chunking fragment,paced"),
 	},
 	{
 		change: "The same with 256 KiB", metric: smallPutP99,
 		load:     mixedSizes + "--chunk-size 256KiB",
-		variants: underEachPreset("--chunking fragment,paced"),
+		variants: onRaftkv("--chunking fragment,paced"),
 	},
 	{
 		change: "**5.** Waiting for more writes", metric: results.MetricThroughput,
@@ -187,7 +180,7 @@ func compareVariants(t *testing.T, subject string, r keyResult) *report.Report {
 	t.Helper()
 	flags := fmt.Sprintf("%s %s %s --metric %s --seed 1", subject, r.load, r.variants[subject], r.metric)
 	t.Logf("%s --events %q", flags, r.events)
-	dir, output, runErr := storestest.Try(t, flags, r.events)
+	dir, output, runErr := tryRun(t, flags, r.events)
 	t.Log(output)
 	run, err := all.Load(dir)
 	require.NoError(t, err)
