@@ -41,7 +41,7 @@ func TestInvalidConfig(t *testing.T) {
 
 func TestConnectParams(t *testing.T) {
 	dialsInAMinute := func(params grpc.ConnectParams) (dials uint64) {
-		synctest.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(*testing.T) {
 			cfg := Config{
 				Lanes: LanesShared, ConnectParams: params, Dial: simnet.New(1).Dialer("a"), Logger: slog.New(slog.DiscardHandler),
 			}

@@ -15,11 +15,11 @@ import (
 )
 
 // instrumentHolder keeps the name of the embedded field out of the API of Transport.
-type instrumentHolder = instrument.Holder
+type instrumentHolder = instrument.Holder //nolint:unused // instrument.Of calls its unexported method
 
 // localNode is the state of this node that all parts of the transport share.
 type localNode struct {
-	instrumentHolder
+	instrumentHolder //nolint:unused // see its type
 
 	selfID   uint64
 	cfg      Config

@@ -36,9 +36,10 @@ func TestSendReceive(t *testing.T) {
 		}
 		a.transport.Send([]*pb.Message{heartbeat(1, 2)})
 		b.waitForEntries(t, sent...)
-		a.waitFor(t, "round trips", func() bool { return instrument.Of(a.transport).Peer(2).RoundTrips.Snapshot().Count() > 0 })
+		histograms := instrument.Of(a.transport).Peer(2)
+		a.waitFor(t, "round trips", func() bool { return histograms.RoundTrips.Snapshot().Count() > 0 })
 		assert.Equal(t, traffic{messages: 201}, a.drainedTraffic(t, 2))
-		assert.EqualValues(t, 201, instrument.Of(a.transport).Peer(2).FrameBytes.Snapshot().Count())
+		assert.EqualValues(t, 201, histograms.FrameBytes.Snapshot().Count())
 		assert.EqualValues(t, map[string]int{LanesSplit: 2, LanesShared: 1}[cfg.Lanes], a.peerStats().Dials.Load())
 	})
 }

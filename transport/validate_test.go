@@ -90,8 +90,16 @@ func TestValidate(t *testing.T) {
 		{name: "MsgProp of an unknown type", m: proposal(&pb.Entry{Type: pb.EntryType(9).Enum()}), code: invalid},
 		{name: "bad change", m: proposal(&pb.Entry{Type: pb.EntryConfChange.Enum(), Data: []byte{1}}), code: invalid},
 		{name: "bad V2 change", m: proposal(&pb.Entry{Type: pb.EntryConfChangeV2.Enum(), Data: []byte{1}}), code: invalid},
-		{name: "MsgProp with a term", m: message(pb.MsgProp, func(m *pb.Message) { m.Entries = []*pb.Entry{{}} }), code: invalid},
-		{name: "transfer to another", m: message(pb.MsgTransferLeader, func(m *pb.Message) { m.From = new(uint64(7)) }), code: ok},
+		{
+			name: "MsgProp with a term",
+			m:    message(pb.MsgProp, func(m *pb.Message) { m.Entries = []*pb.Entry{{}} }),
+			code: invalid,
+		},
+		{
+			name: "transfer to another",
+			m:    message(pb.MsgTransferLeader, func(m *pb.Message) { m.From = new(uint64(7)) }),
+			code: ok,
+		},
 		{name: "unknown type", m: message(99, nil), code: invalid},
 		{name: "responses", m: message(pb.MsgVote, func(m *pb.Message) { m.Responses = []*pb.Message{{}} }), code: denied},
 		{

@@ -17,7 +17,7 @@ func TestMessageSizeLimit(t *testing.T) {
 		manyPuts + "--set MaxSizePerMsg=32KiB":    `set MaxSizePerMsg=16KiB.*larger than max \(3\d+ vs. 32768\)`,
 		manyPuts + "--chunking raft":              "",
 		manyPuts + "--chunking reactive":          "",
-		largePuts:                                 `=4MiB; raise that limit.*received message larger than max \(\d+ vs. 4194304\)`,
+		largePuts:                                 `=4MiB; raise that limit.*larger than max \(\d+ vs. 4194304\)`,
 		largePuts + "--chunking fragment":         "",
 		largePuts + "--set grpc.MaxRecvMsgSize=0": "",
 	} {

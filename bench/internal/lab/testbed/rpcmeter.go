@@ -39,7 +39,8 @@ type rpcReport struct {
 	longest      metric.Span
 }
 
-// newRPCMeter returns nil unless the nodes may send unary RPCs, and can report them. The others are spared its requests.
+// newRPCMeter returns nil unless the nodes may send unary RPCs, and can report them. That spares the others
+// its requests.
 func (b *Testbed) newRPCMeter(s *variant.Spec) *RPCMeter {
 	isUnary := func(cfg node.Config) bool { return cfg.PeerTransport == transport.PeerTransportUnary }
 	isOfRaftkv := s.Driver.Supports.Instrumented && b.Observe != nil &&

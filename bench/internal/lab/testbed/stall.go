@@ -148,10 +148,11 @@ func replicationOf(st *clusterv1.StatusResponse) *replication {
 	}
 	for _, progress := range st.GetProgress() {
 		peer := peerOf(st, progress.GetId())
+		counters := peer.GetCounters()
 		r.followers = append(r.followers, follower{
-			peerMark:     peerMark{position: progress.GetMatchIndex(), dropped: peer.GetCounters()["messages_dropped_too_large"]},
+			peerMark:     peerMark{position: progress.GetMatchIndex(), dropped: counters["messages_dropped_too_large"]},
 			id:           progress.GetId(),
-			limit:        peer.GetCounters()["receive_limit_bytes"],
+			limit:        counters["receive_limit_bytes"],
 			getsSnapshot: progress.GetPendingSnapshotIndex() != 0,
 			problem:      peer.GetProblem(),
 		})
