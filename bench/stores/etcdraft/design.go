@@ -27,13 +27,13 @@ func design(settings any) target.Design {
 		},
 		RetainedEntries: s.CatchUpEntries,
 	}
-	const defaultChunkSize = 1 << 20
+	appendSize := setting.Size(s.appendSize())
 	for name, size := range map[string]setting.Size{
-		"append-size":      s.MaxSizePerMsg,
+		"append-size":      appendSize,
 		"inflight-bytes":   s.MaxInflightBytes,
 		"max-message-size": s.MaxMessageSize,
 		"max-request-size": s.MaxRequestSize,
-		"chunk-size":       cmp.Or(s.ChunkSize, min(defaultChunkSize, cmp.Or(s.MaxMessageSize, defaultChunkSize))),
+		"chunk-size":       setting.Size(s.transportConfig().ChunkSize),
 	} {
 		if size > 0 {
 			d.Raftkv[name] = size.String()
@@ -44,7 +44,7 @@ func design(settings any) target.Design {
 	}
 	if !s.AsyncStorageWrites { // each Ready waits for an fsync, and holds only so many committed entries
 		d.Raftkv["raft-loop"] = "blocking"
-		d.ApplySize = cmp.Or(s.MaxCommittedSizePerReady, s.MaxSizePerMsg)
+		d.ApplySize = cmp.Or(s.MaxCommittedSizePerReady, appendSize)
 		d.ApplySetting = "MaxCommittedSizePerReady"
 	}
 	return d

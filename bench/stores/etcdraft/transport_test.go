@@ -64,3 +64,20 @@ func TestBadTransportSettings(t *testing.T) {
 		assert.Contains(t, run.output, want)
 	}
 }
+
+func TestDesignHasTheSizesOfTheTransport(t *testing.T) {
+	s := System().Settings.(*Settings)
+	s.Chunking = "raft"
+	s.MaxMessageSize = 32 << 10
+	d := design(s)
+	assert.Equal(t, "32KiB", d.Raftkv["chunk-size"])
+	assert.Equal(t, "16KiB", d.Raftkv["append-size"])
+	assert.EqualValues(t, 16<<10, d.ApplySize)
+}
+
+// The appends are small, until a follower has fallen behind.
+func TestCatchUpStallsAtTheLimit(t *testing.T) {
+	run := simulate(t, "--keys 100 -c 4 --link-delay 5ms --max-message-size 32KiB -d 5s --metric catch-up",
+		"--events", "kill follower at 100ms; restart killed at 1s")
+	assert.Regexp(t, `the appends to node [23] exceed max-message-size=32KiB`, run.output)
+}
