@@ -38,6 +38,9 @@ type Faults struct {
 	// TCP, nothing is lost unless a queue overflows or a timeout closes the connection. Messages from the
 	// peer still arrive, and are acknowledged.
 	Partition bool
+	// TimedOut makes a Partition stand for one that began long ago: the connections from before it
+	// close at their next write, instead of holding it back. It requires Partition.
+	TimedOut bool
 	// Seed makes the losses of Drop reproducible. Each ordered pair of nodes has its own random
 	// sequence, which restarts whenever the faults of its link are set.
 	Seed uint64
@@ -76,6 +79,8 @@ func (f Faults) Validate() error {
 		return invalid("loss", f.Loss, "has no effect without link-delay")
 	case f.TCPBuffer != 0 && f.TCPBuffer < minTCPBuffer:
 		return invalid("tcp-buffer", f.TCPBuffer, "must be 0 or at least 64KiB")
+	case f.TimedOut && !f.Partition:
+		return invalid("timed-out", f.TimedOut, "has no effect without a partition")
 	case !isProbability:
 		return invalid("drop", f.Drop, "is not a probability from 0 to 1")
 	}

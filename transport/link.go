@@ -40,7 +40,10 @@ func newLink(from, to uint64, f Faults) *link {
 func (l *link) setFaults(from, to uint64, f Faults) {
 	const goldenRatio = 0x9e3779b97f4a7c15 // spreads small IDs over all bits
 	pair := from*goldenRatio + bits.RotateLeft64(to*goldenRatio, 32)
-	tcp := shaper.TCP{Partition: f.Partition, Loss: f.Loss, Buffer: f.TCPBuffer, Random: rand.Float64, Waits: &l.waits}
+	tcp := shaper.TCP{
+		Partition: f.Partition, TimedOut: f.TimedOut, Loss: f.Loss, Buffer: f.TCPBuffer,
+		Random: rand.Float64, Waits: &l.waits,
+	}
 	state := &linkState{
 		Faults: f,
 		Shaper: shaper.NewLink(f.Delay, f.Jitter, f.Bandwidth, &l.busy, tcp),

@@ -33,6 +33,7 @@ func TestFaultsValidate(t *testing.T) {
 		{f: Faults{Delay: ms, Jitter: 2 * ms}, want: "jitter 2ms exceeds the delay of 1ms"},
 		{f: Faults{Delay: ms, Jitter: -ms}, want: "jitter -1ms must not be negative"},
 		{f: Faults{Bandwidth: -1}, want: "bandwidth -1 must not be negative"},
+		{f: Faults{TimedOut: true}, want: "timed-out true has no effect without a partition"},
 		{f: Faults{Drop: 1.1}, want: "drop 1.1 is not a probability from 0 to 1"},
 		{f: Faults{Drop: math.NaN()}, want: "drop NaN is not a probability from 0 to 1"},
 	} {

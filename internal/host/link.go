@@ -37,7 +37,10 @@ func (h *Host) linkTo(peer int) *link {
 }
 
 func (l *link) setFaults(f transport.Faults) {
-	tcp := shaper.TCP{Partition: f.Partition, Loss: f.Loss, Buffer: f.TCPBuffer, Random: rand.Float64, Waits: &l.waits}
+	tcp := shaper.TCP{
+		Partition: f.Partition, TimedOut: f.TimedOut, Loss: f.Loss, Buffer: f.TCPBuffer,
+		Random: rand.Float64, Waits: &l.waits,
+	}
 	next := &linkState{faults: f, shaper: shaper.NewLink(f.Delay, f.Jitter, f.Bandwidth, &l.busy, tcp)}
 	if previous := l.state.Swap(next); previous != nil {
 		previous.shaper.Retire(next.shaper)

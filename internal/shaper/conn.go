@@ -64,10 +64,11 @@ type VirtualConn interface {
 type Conn struct {
 	net.Conn
 
-	route    Route
-	ctx      context.Context // canceled by Close
-	cancel   context.CancelFunc
-	isClosed atomic.Bool
+	route     Route
+	ctx       context.Context // canceled by Close
+	cancel    context.CancelFunc
+	isClosed  atomic.Bool
+	firstLink *Shaper
 
 	cpu  *simcpu.CPU   // nil unless Conn is a VirtualConn
 	wire io.ReadWriter // Conn without cpu
@@ -98,6 +99,7 @@ func NewConn(conn net.Conn, route Route) *Conn {
 	if virtual, ok := conn.(VirtualConn); ok {
 		c.cpu, c.wire = virtual.Split()
 	}
+	c.firstLink = c.currentLink()
 	c.writing.handoff = make(chan struct{})
 	c.reading.handoff = make(chan struct{})
 	c.outgoing = &pipe{
@@ -191,6 +193,9 @@ func (c *Conn) write(b []byte) (written int, err error) {
 	}
 	for written < len(b) {
 		c.updateFlows()
+		if c.link.isTimedOut && c.link != c.firstLink {
+			return written, cmp.Or(c.Close(), net.ErrClosed)
+		}
 		isHeldUp := len(c.flows) > 0 || c.link.delaysBeyond(c.hop) || c.link.tcp != nil || c.link.isPartitioned
 		if mustQueue := isHeldUp || c.isQueueing && !c.outgoing.isEmpty(); mustQueue != c.isQueueing {
 			c.isQueueing = mustQueue

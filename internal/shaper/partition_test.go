@@ -66,6 +66,31 @@ func TestSlowStartFollowsAPartition(t *testing.T) {
 	})
 }
 
+func TestTimedOutPartitionClosesOnlyEarlierConnections(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		link := shaper.New(0, 0, 0, nil)
+		write := func(c net.Conn) error {
+			_, err := c.Write([]byte{1})
+			return err
+		}
+		process, exit := context.WithCancel(t.Context())
+		defer exit()
+		connect := func() net.Conn {
+			near, _ := net.Pipe()
+			return shaper.NewConn(near, shaper.Route{Link: func() *shaper.Shaper { return link }, Process: process})
+		}
+		earlier := connect()
+		link = shaper.NewLink(0, 0, 0, nil, shaper.TCP{Partition: true, TimedOut: true})
+		require.ErrorIs(t, write(earlier), net.ErrClosed)
+		_, err := earlier.Read(make([]byte, 1))
+		require.ErrorIs(t, err, net.ErrClosed)
+
+		later := connect()
+		require.NoError(t, write(later))
+		require.NoError(t, later.Close())
+	})
+}
+
 func TestPartitionHoldsBackCloseAndConnect(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPath(t, delay, 0, shaper.TCP{})

@@ -46,11 +46,11 @@ const (
 // It does fair queuing (Demers, Keshav and Shenker, 1989): each connection numbers its bytes from the
 // round in which its backlog began, and the packet that ends at the lowest number goes next.
 type Shaper struct {
-	delay, jitter time.Duration
-	bandwidth     float64
-	busy          *metric.BusyTime
-	tcp           *TCP // nil unless connections have a congestion window
-	isPartitioned bool
+	delay, jitter             time.Duration
+	bandwidth                 float64
+	busy                      *metric.BusyTime
+	tcp                       *TCP // nil unless connections have a congestion window
+	isPartitioned, isTimedOut bool
 
 	successor atomic.Pointer[Shaper] // nil until Retire
 	retired   chan struct{}          // closed by Retire; nil unless isPartitioned
@@ -76,7 +76,7 @@ func New(delay, jitter time.Duration, bandwidth int64, busy *metric.BusyTime) *S
 	return &Shaper{delay: delay, jitter: jitter, bandwidth: float64(bandwidth), busy: busy}
 }
 
-// NewLink is like [New] for a link whose connections follow tcp. Without a delay, only tcp.Partition has an effect.
+// NewLink is like [New] for a link whose connections follow tcp. Without a delay, only a partition has an effect.
 func NewLink(delay, jitter time.Duration, bandwidth int64, busy *metric.BusyTime, tcp TCP) *Shaper {
 	s := New(delay, jitter, bandwidth, busy)
 	if delay > 0 {
@@ -84,6 +84,7 @@ func NewLink(delay, jitter time.Duration, bandwidth int64, busy *metric.BusyTime
 	}
 	if tcp.Partition {
 		s.isPartitioned = true
+		s.isTimedOut = tcp.TimedOut
 		s.retired = make(chan struct{})
 	}
 	return s

@@ -20,6 +20,8 @@ const (
 type TCP struct {
 	// Partition lets no segment through. A [Conn] holds its bytes back until it has another link.
 	Partition bool
+	// TimedOut makes a Partition close the connections from before it at their next write.
+	TimedOut bool
 	// Loss is the probability, from 0 to below 1, that a segment is lost.
 	Loss float64
 	// Buffer is the size in bytes of a send buffer, which is the maximum of tcp_wmem on Linux, or 0 for no

@@ -51,6 +51,7 @@ func FaultsToProto(faults transport.Faults) *labv1.Faults {
 		TcpBufferBytes:          faults.TCPBuffer,
 		Drop:                    faults.Drop,
 		Partition:               faults.Partition,
+		TimedOut:                faults.TimedOut,
 		Seed:                    faults.Seed,
 	}
 }
@@ -65,6 +66,7 @@ func faultsFromProto(m *labv1.Faults) transport.Faults {
 		TCPBuffer: m.GetTcpBufferBytes(),
 		Drop:      m.GetDrop(),
 		Partition: m.GetPartition(),
+		TimedOut:  m.GetTimedOut(),
 		Seed:      m.GetSeed(),
 	}
 }

@@ -26,6 +26,7 @@ func TestFaultsProtoRoundTrip(t *testing.T) {
 			Bandwidth: rapid.Int64Range(0, math.MaxInt64).Draw(t, "rate"), Drop: rapid.Float64Range(0, 1).Draw(t, "drop"),
 			Partition: rapid.Bool().Draw(t, "partition"), Seed: rapid.Uint64().Draw(t, "seed"),
 			Loss: rapid.Float64Range(0, 1).Draw(t, "loss"), TCPBuffer: rapid.Int64().Draw(t, "buffer"),
+			TimedOut: rapid.Bool().Draw(t, "timed out"),
 		}
 		require.Equal(t, f, faultsFromProto(FaultsToProto(f)))
 	})

@@ -16,6 +16,7 @@ import (
 	"raftlab/bench/internal/results/eventscript"
 	"raftlab/bench/internal/results/warning"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
+	"raftlab/transport"
 )
 
 // trafficTimeout limits the wait for the counters of the nodes.
@@ -86,9 +87,14 @@ func Prepare(ctx context.Context, bed *testbed.Testbed, s *variant.Spec) error {
 		return fmt.Errorf("partition a follower for the event %s: %w", eventscript.ActionReconnect, err)
 	}
 	bed.CutOff = followers[0]
+	// Connections that survived the loading would deliver a small store from their queues, without any catch-up.
+	cutOff := func(f *transport.Faults) {
+		f.Partition = true
+		f.TimedOut = true
+	}
 	for _, peer := range bed.Nodes.Nodes() {
 		if peer != bed.CutOff {
-			err = errors.Join(err, bed.Nodes.ChangeLinksBetween(ctx, bed.CutOff, peer, linkState{isCut: true}.addTo))
+			err = errors.Join(err, bed.Nodes.ChangeLinksBetween(ctx, bed.CutOff, peer, cutOff))
 		}
 	}
 	return err

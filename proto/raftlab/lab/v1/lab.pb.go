@@ -172,8 +172,11 @@ type Faults struct {
 	Loss float64 `protobuf:"fixed64,9,opt,name=loss,proto3" json:"loss,omitempty"`
 	// Send buffer of each connection over a link with a delay; at least 64 KiB, or 0 for no limit.
 	TcpBufferBytes int64 `protobuf:"varint,10,opt,name=tcp_buffer_bytes,json=tcpBufferBytes,proto3" json:"tcp_buffer_bytes,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The partition has lasted so long that the connections from before it time out at their next
+	// write. It requires partition.
+	TimedOut      bool `protobuf:"varint,11,opt,name=timed_out,json=timedOut,proto3" json:"timed_out,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Faults) Reset() {
@@ -260,6 +263,13 @@ func (x *Faults) GetTcpBufferBytes() int64 {
 		return x.TcpBufferBytes
 	}
 	return 0
+}
+
+func (x *Faults) GetTimedOut() bool {
+	if x != nil {
+		return x.TimedOut
+	}
+	return false
 }
 
 type SetFaultsRequest struct {
@@ -1595,7 +1605,7 @@ const file_raftlab_lab_v1_lab_proto_rawDesc = "" +
 	"\rDriveResponse\x12\x18\n" +
 	"\x06result\x18\x03 \x01(\fH\x00R\x06result\x12\x1c\n" +
 	"\binterval\x18\x04 \x01(\fH\x00R\bintervalB\a\n" +
-	"\x05event\"\x8d\x02\n" +
+	"\x05event\"\xaa\x02\n" +
 	"\x06Faults\x12\x1f\n" +
 	"\vdelay_nanos\x18\x01 \x01(\x03R\n" +
 	"delayNanos\x12!\n" +
@@ -1606,7 +1616,8 @@ const file_raftlab_lab_v1_lab_proto_rawDesc = "" +
 	"\x04seed\x18\b \x01(\x04R\x04seed\x12\x12\n" +
 	"\x04loss\x18\t \x01(\x01R\x04loss\x12(\n" +
 	"\x10tcp_buffer_bytes\x18\n" +
-	" \x01(\x03R\x0etcpBufferBytes\"]\n" +
+	" \x01(\x03R\x0etcpBufferBytes\x12\x1b\n" +
+	"\ttimed_out\x18\v \x01(\bR\btimedOut\"]\n" +
 	"\x10SetFaultsRequest\x12\x19\n" +
 	"\bpeer_ids\x18\x01 \x03(\x04R\apeerIds\x12.\n" +
 	"\x06faults\x18\x02 \x01(\v2\x16.raftlab.lab.v1.FaultsR\x06faults\"\x13\n" +
