@@ -13,8 +13,8 @@
 //	clients use               direct calls               the store's own protocol
 //
 // With [System.StartNode], the lab provides a [Host] for each [Node]. That interface is experimental, and may change
-// in any release. docs/libraries.md shows how to use it, and the module bench/stores has complete examples for
+// in any release. docs/libraries.md shows how to use it, and bench/stores has complete examples for
 // hashicorp/raft and go.etcd.io/raft.
 //
-// The example below uses [System.Start], as bench/stores does for etcd, NATS, hashicorp/raft and dragonboat.
+// The example below uses [System.Start], as bench/stores/servers does for etcd, NATS, hashicorp/raft and dragonboat.
 package target

@@ -69,7 +69,7 @@ func TestDocumentedSettings(t *testing.T) {
 func TestDocumentedRealLibrary(t *testing.T) {
 	out := printable.ShellQuote(filepath.Join(t.TempDir(), "run"))
 	output := runScript(t, "../../..", codeBlock(t, "Run the real library", "sh")+" --out "+out)
-	assert.Contains(t, output, "pre-vote=true")
+	assert.Contains(t, output, "PreVote=true")
 }
 
 // The example of package target is a whole program, but for its name.
