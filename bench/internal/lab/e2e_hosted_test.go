@@ -351,7 +351,7 @@ func TestJoinRequiresAJoiner(t *testing.T) {
 	useHostedTargets(t)
 	trial, _ := measureBug(t, "simulated", "no-hash", ", events: join at 1ms")
 	assert.Equal(t, results.OutcomeFailed, trial.Outcome)
-	assert.Contains(t, trial.Problem, "the event join requires the method AddLearner, which the nodes of target=buggy lack")
+	assert.Contains(t, trial.Problem, "join requires the method AddLearner, which the nodes of target=buggy lack")
 }
 
 // The backlog of an overloaded open loop is written after the window.
