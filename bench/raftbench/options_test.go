@@ -25,7 +25,10 @@ func TestOptionsMoveTheirSettings(t *testing.T) {
 			"etcd --set --election-timeout=150 --vary --heartbeat-interval=15,10",
 			"--heartbeat-interval=10", "ElectionTick=15",
 		},
-		{savedPreset("etcd") + " --vary --heartbeat-interval=100,50", "--heartbeat-interval=50", "election-ticks=20 tick=50ms"},
+		{
+			savedPreset("etcd") + " --vary --heartbeat-interval=100,50",
+			"--heartbeat-interval=50", "election-ticks=20 tick=50ms",
+		},
 		{"openraft-0.9 --vary max_payload_entries=300,75", "max_payload_entries=75", "append-count=75"},
 		{
 			"ratis --vary raft.server.write.byte-limit=64MiB,8MiB",

@@ -201,7 +201,8 @@ func TestRenamedOptionStillPairsItsVariants(t *testing.T) {
 	data, err := os.ReadFile(filepath.Join(later, rundir.RunFile))
 	require.NoError(t, err)
 	var run results.Run
-	require.NoError(t, json.Unmarshal([]byte(strings.ReplaceAll(string(data), "MaxAppendEntries", "max-append-entries")), &run))
+	renamed := strings.ReplaceAll(string(data), "MaxAppendEntries", "max-append-entries")
+	require.NoError(t, json.Unmarshal([]byte(renamed), &run))
 	for i := range run.Variants {
 		run.Variants[i].Aliases = nil
 	}

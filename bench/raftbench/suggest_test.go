@@ -18,14 +18,14 @@ func TestNamesFromOtherSoftware(t *testing.T) {
 		appendSize = "--append-size?); --append-size is the maximum total size of the entries in one Raft append"
 	)
 	for name, want := range map[string]string{
-		"rtt":                       linkDelay,
-		"rtt@3":                     linkDelay,
-		"fsync":                     "--disk-delay or --sync?); --disk-delay is the emulated disk latency",
-		"election-timeout":          "--election-ticks or --tick?); --election-ticks is the election timeout in ticks; ",
-		"max-size-per-msg":          appendSize,
-		"MaxSizePerMsg":             appendSize,
-		"max_recv_msg_size":         "--max-message-size or --max-request-size?)",
-		"packet-loss":               "--link-loss?)",
+		"rtt":               linkDelay,
+		"rtt@3":             linkDelay,
+		"fsync":             "--disk-delay or --sync?); --disk-delay is the emulated disk latency",
+		"election-timeout":  "--election-ticks or --tick?); --election-ticks is the election timeout in ticks; ",
+		"max-size-per-msg":  appendSize,
+		"MaxSizePerMsg":     appendSize,
+		"max_recv_msg_size": "--max-message-size or --max-request-size?)",
+		"packet-loss":       "--link-loss?)",
 	} {
 		want = "(did you mean " + want
 		_, isOption := setting.Lookup(etcdraft.System().Settings, name)

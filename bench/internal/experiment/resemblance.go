@@ -17,7 +17,9 @@ func (s *Settings) resemblanceHint(wanted string) string {
 		return ""
 	}
 	usual := DefaultSettings(NewRegistry())
-	fields := Fields{{Key: param.Topology.Name, Value: s.Cluster.Topology}, {Key: param.Storage.Name, Value: s.Node.Storage}}
+	fields := Fields{
+		{Key: param.Topology.Name, Value: s.Cluster.Topology}, {Key: param.Storage.Name, Value: s.Node.Storage},
+	}
 	for _, key := range slices.Sorted(maps.Keys(design.Raftkv)) {
 		fields = append(fields, Field{Key: key, Value: design.Raftkv[key]})
 	}

@@ -110,9 +110,10 @@ type proration struct {
 	addsOvertaken bool
 }
 
-// workAt returns the work of the operations that cross an edge, and how much of it a target that
-// works at a steady rate must have done by then, or they could not have completed so soon after it.
-func (p *proration) workAt(edge time.Duration, perSecond float64) (total, done float64) {
+// workAt returns how much of the operations that cross an edge a target that works at a steady rate
+// must have done by then, or they could not have completed so soon after it.
+func (p *proration) workAt(edge time.Duration, perSecond float64) (done float64) {
+	total := 0.0
 	for _, c := range p.crossings {
 		if !crosses(edge, c.start, c.end) {
 			continue
@@ -124,7 +125,7 @@ func (p *proration) workAt(edge time.Duration, perSecond float64) (total, done f
 		}
 		done = max(done, min(total, completed-perSecond*(c.end-edge).Seconds()))
 	}
-	return total, done
+	return done
 }
 
 // credit returns what it adds to the counted work if each crossing counts by the share of its
@@ -144,9 +145,7 @@ func (p *proration) credit() float64 {
 	// holds.
 	holds := func(credit float64) bool {
 		rate := (p.counted + credit) / w.length().Seconds()
-		_, before := p.workAt(w.start, rate)
-		_, after := p.workAt(w.end, rate)
-		return credit <= after-before
+		return credit <= p.workAt(w.end, rate)-p.workAt(w.start, rate)
 	}
 	return largestThatHolds(-p.counted, correction, holds)
 }

@@ -29,7 +29,8 @@ func RecoveryRefusal(req request.Request, m *experiment.Matrix) string {
 		}
 		text += "."
 	}
-	return printable.Line(text + " To measure the recovery of raftkv with the same settings, run: " + asRaftkv(req, m).String())
+	text += " To measure the recovery of raftkv with the same settings, run: " + asRaftkv(req, m).String()
+	return printable.Line(text)
 }
 
 // asRaftkv returns a request with flags in place of the presets that imitate software, and of their options.

@@ -68,8 +68,9 @@ func TestAdviceCanBeFollowed(t *testing.T) {
 		},
 		"one option moves two settings": {
 			system: system{
-				flags: "preset=saved/hashicorp-raft disk-delay=64ms clients=600", reached: "batch_count_reached append_count_reached",
-				gains: gains{"append-count=256 batch-count=256": 2, "raft-loop=async": 3},
+				flags:   "preset=saved/hashicorp-raft disk-delay=64ms clients=600",
+				reached: "batch_count_reached append_count_reached",
+				gains:   gains{"append-count=256 batch-count=256": 2, "raft-loop=async": 3},
 			},
 			want: "Raise MaxAppendEntries from 64 to 256. It raises throughput 2.0x.",
 			rows: []string{"settings MaxAppendEntries=256"},
@@ -343,7 +344,8 @@ func TestAdviceCanBeFollowed(t *testing.T) {
 
 func TestOptionStandsOnlyForItsValues(t *testing.T) {
 	roles := map[string]setting.Role{}
-	for _, c := range runnerFor(t, "preset=saved/etcd-raft").Matrix.Changes(map[string]uint64{results.CounterCommands: 1}) {
+	m := runnerFor(t, "preset=saved/etcd-raft").Matrix
+	for _, c := range m.Changes(map[string]uint64{results.CounterCommands: 1}) {
 		if c.Name() == "raft-loop" {
 			roles[c.Fields[0].Value] = c.Role
 		}

@@ -95,7 +95,8 @@ func TestWindowShorterThanAPutHasNoRates(t *testing.T) {
 	const load = "--op mixed --read-ratio 0.99 --keys 32 --clients 64 --warmup 500ms -d 500ms --slices off "
 	for _, args := range []string{"--set build=old", "--vary build=old,new --repetitions 4"} {
 		o := runCommand(t, truth, 1, load+args)
-		assert.Contains(t, o.report(), "the window is too short for the slowest or the rarest operations, so its throughput is unknown")
+		assert.Contains(t, o.report(),
+			"the window is too short for the slowest or the rarest operations, so its throughput is unknown")
 		assert.NotRegexp(t, `=> (Use|Keep)| 0 (ops|MB)/s`, o.report())
 		metrics := o.results[0].Variants[0].Metrics
 		assert.Contains(t, metrics, "get-"+results.MetricP50, args)

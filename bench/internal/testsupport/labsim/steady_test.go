@@ -34,7 +34,8 @@ func drawLongLink(r *rand.Rand) (flags string, roundTrip time.Duration) {
 	bandwidth := min(inFlight/roundTrip.Seconds(), maxBandwidth)
 	flags = fmt.Sprintf("--arrivals even --keys %d --value-size %d --link-delay %v --grpc-window %d %s",
 		oneOf(r, 1, 20), size, roundTrip/2, window,
-		oneOf(r, "", "--storage wal --disk-delay 2ms", "--storage wal --raft-loop blocking --batching none --packing entry --disk-delay 5ms"))
+		oneOf(r, "", "--storage wal --disk-delay 2ms",
+			"--storage wal --raft-loop blocking --batching none --packing entry --disk-delay 5ms"))
 	if link := oneOf(r, 0, 0, 2e6, 12.5e6); link > 0 {
 		bandwidth = min(bandwidth, link)
 		flags += fmt.Sprintf(" --link-bandwidth %.0fB/s", link)
