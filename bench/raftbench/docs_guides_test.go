@@ -14,7 +14,7 @@ import (
 // Every name=value in the guides to the settings names a setting and a value that it accepts.
 func TestDocumentedValuesAreAccepted(t *testing.T) {
 	assignmentPattern := regexp.MustCompile("`(?:--set )?([a-z][a-z-]*)=([^` ]+)`")
-	var settings experiment.Settings
+	settings := experiment.DefaultSettings(withLibraries())
 	all := settings.All()
 	for _, path := range []string{"docs/tuning.md", "docs/benchmarks.md", "docs/accuracy.md", "docs/libraries.md"} {
 		matches := assignmentPattern.FindAllStringSubmatch(readDocument(t, path), -1)

@@ -238,12 +238,12 @@ func TestDocumentedNamesExist(t *testing.T) {
 		settingPattern    = regexp.MustCompile("`([a-z]+(?:-[a-z]+)+)`")
 		metricPattern     = regexp.MustCompile("`([a-z]+(?:_[a-z]+)+)`")
 	)
-	var settings experiment.Settings
+	settings := experiment.DefaultSettings(withLibraries())
 	nodeSettings := setting.List(&settings.Node)
 	isSetting := make(map[string]bool)
 	for _, s := range slices.Concat(settings.All(), nodeSettings) {
 		isSetting[s.Name] = true
-		for _, value := range s.Values { // such as early-apply, which looks like a name
+		for _, value := range slices.Concat(s.Values, s.Aliases) { // such as early-apply, which looks like a name
 			isSetting[value] = true
 		}
 	}

@@ -129,16 +129,54 @@ func TestErrorsOfLibraryPresets(t *testing.T) {
 
 func TestErrorGivesTheFlagsThatMakeRaftkvResembleALibrary(t *testing.T) {
 	for preset, loop := range map[string]string{"hashicorp-raft": "serial", "etcd-raft": "blocking", "etcd": "blocking"} {
-		for _, wanted := range []string{"--batching linger", "--chunking paced"} {
+		for _, wanted := range []string{"--batching linger", "--batching none", "--chunking paced", "--raft-loop async"} {
 			_, _, err := expandWith(t, "", "--preset "+preset+" "+wanted)
 			require.Error(t, err)
 			_, flags, ok := strings.Cut(err.Error(), "in place of the preset or the target: ")
 			require.True(t, ok, err)
 			_, m, err := expandWith(t, "", flags+" "+wanted)
 			require.NoError(t, err, flags)
-			assert.Equal(t, loop, m.Variants[0].Spec().Node.RaftLoop, flags)
+			assert.Contains(t, []string{loop, "async"}, m.Variants[0].Spec().Node.RaftLoop, flags)
+			assert.Equal(t, wanted != "--raft-loop async", strings.Contains(flags, "--raft-loop "+loop), flags)
 		}
 	}
+}
+
+func TestFileWithAnOptionGetsItsOwnError(t *testing.T) {
+	_, _, err := expandWith(t, "fixed: {target: etcd-raft, MaxSizePerMsg: 16KiB, clents: 1}", "")
+	assert.ErrorContains(t, err, `unknown setting "clents"`)
+}
+
+func TestBuiltInExperimentsFitALibrary(t *testing.T) {
+	for _, flags := range []string{
+		"chunk-size --preset etcd-raft", "chunk-size-short --preset hashicorp-raft", "message-limit --preset etcd-raft",
+		"catch-up --preset etcd-raft", "mixed-sizes --preset etcd-raft", "chunking --preset etcd-raft",
+	} {
+		_, m, err := resolve.Request(parseRequest(t, strings.Fields(flags)...), withLibraries())
+		if assert.NoError(t, err, flags) {
+			assert.True(t, m.Design.Compares(), flags)
+		}
+	}
+}
+
+func TestOptionsOfAPresetAreListedAndAreFlags(t *testing.T) {
+	for preset, want := range map[string]string{"hashicorp-raft": "MaxAppendEntries", "etcd": "MaxSizePerMsg"} {
+		_, stdout, stderr := raftbench(t.Context(), "show", preset, "--fields")
+		assert.Contains(t, stdout, want, stderr)
+	}
+	_, _, stderr := raftbench(t.Context(), "run", "--preset", "etcd-raft", "--PreVote", "-d", "1s")
+	assert.Contains(t, stderr, `PreVote="-d" is not true or false`)
+
+	m := expandRequest(t, parseRequest(t, "--preset", "etcd-raft", "--topology", "in-process"))
+	assert.Equal(t, "1ms", m.Variants[0].Config["disk-delay"], "its fsyncs must not be free")
+}
+
+func TestOversizedAppendOfHashicorpHasARemedy(t *testing.T) {
+	testutil.SkipIfShort(t)
+	testutil.SkipIfRace(t, onlyChecksConclusions)
+	_, stdout, _ := explainLoad(t, strings.Fields("--preset hashicorp-raft --transport grpc --cores 0 --keys 2 -c 1 "+
+		"--max-message-size 32KiB --value-size 40KiB -d 200ms --warmup 100ms --link-delay 5ms")...)
+	assert.Regexp(t, `works with .*max-message-size=.* stalls on appends above 32KiB`, unwrap(stdout))
 }
 
 func TestSavedPresetsStillRunRaftkv(t *testing.T) {

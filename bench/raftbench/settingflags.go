@@ -2,6 +2,7 @@ package raftbench
 
 import (
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -70,6 +71,8 @@ func (f settingFlag) Set(text string) error {
 	switch {
 	case len(values) == 0:
 		return fmt.Errorf("--%s requires a value", name)
+	case f.setting.GoType().Kind() == reflect.Bool && strings.HasPrefix(text, "-"): // it has taken the next flag
+		return fmt.Errorf("--%s requires the value true or false", name)
 	case isList && f.cmd.Flags().Lookup("vary") == nil:
 		return fmt.Errorf("%s takes one value for --%s, not %d; to compare them, use: %s run --%[2]s %[5]s",
 			f.cmd.Name(), name, len(values), f.cmd.Root().Name(), printable.ShellQuote(text))

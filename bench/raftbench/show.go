@@ -3,6 +3,7 @@ package raftbench
 import (
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -54,9 +55,13 @@ func newShowCommand(targets *driver.Registry) *cobra.Command {
 	return cmd
 }
 
-// listTargetSettings lists the settings of a store that this program has added.
+// listTargetSettings lists the settings of a store that this program has added, or that a preset runs.
 func listTargetSettings(out io.Writer, name string, targets *driver.Registry) error {
 	system := targets.Lookup(name)
+	if system == nil && slices.Contains(experiment.PresetNames(), name) {
+		preset, _ := experiment.LoadPreset(name, targets) // without its target, it has no settings
+		system = targets.Lookup(preset.Settings[param.Target.Name])
+	}
 	if system == nil || system.Supports.RaftkvSettings {
 		return cli.Usagef(`%q is not another store of this program; "show --fields" lists all settings`, name)
 	}

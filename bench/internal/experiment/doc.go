@@ -19,7 +19,8 @@
 // its text, which parse.go decodes, and plain.go turns it into a plain load. override.go applies the
 // command line, and origin.go remembers who chose each value. A preset is a named set of values:
 // presetfile.go and presetoptions.go read one, and preset.go applies it. options.go lets a flag name
-// one of its options.
+// one of its options. names.go gives the settings their target's names, and fitbuiltin.go adapts a built-in
+// experiment to that target.
 //
 // # The settings of a variant
 //

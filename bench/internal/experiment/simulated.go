@@ -15,17 +15,16 @@ const (
 	simulatedDiskDelay = time.Millisecond
 )
 
-// setDefaultHardware applies these defaults to a simulation, except where the given fields have a value for all
+// setDefaultHardware applies these defaults to a simulation or a library, except where the given fields have a value for all
 // nodes. With sync=never, the disk is just as slow, because a node still syncs its snapshots.
 func (c *candidate) setDefaultHardware(given Fields) {
 	s := &c.settings
-	if s.Cluster.Topology != cluster.Simulated {
-		return
-	}
-	if !given.has(param.Cores.Name) {
+	isSimulated := s.Cluster.Topology == cluster.Simulated
+	if isSimulated && !given.has(param.Cores.Name) {
 		s.Cluster.Cores = simulatedCores
 	}
-	if s.Uses(param.DiskDelay.Name) && !given.has(param.DiskDelay.Name) {
+	hasNoDisk := isSimulated || s.driver() != nil && s.driver().Design != nil // the libraries only call Host.Sync
+	if hasNoDisk && s.Uses(param.DiskDelay.Name) && !given.has(param.DiskDelay.Name) {
 		s.Node.DiskDelay = simulatedDiskDelay
 	}
 }

@@ -58,7 +58,7 @@ func (m *Matrix) checkUsed(candidates []candidate, key, value string) error {
 	switch {
 	case isMistake && s.isRaftkvOnly(key):
 		return results.Usagef(`%s%s=%s applies only to raftkv; "show %s --fields" lists the settings of target=%[4]s%s`,
-			origin, key, value, s.Target, s.resemblanceHint(key))
+			origin, key, value, s.Target, s.resemblanceHint(Field{Key: key, Value: value}))
 	case isMistake:
 		return results.Usagef("%s%s=%s has no effect without %s%s",
 			origin, key, value, s.UnmetRequirement(key), e.Presets.overrideHint(s, key))

@@ -323,6 +323,7 @@ func (l *Lab) adoptChild(ctx context.Context, b *Batch, c *childTrial) ([]result
 	}
 	if t.isBroken() {
 		t.addQuote(testbed.QuoteSharedOutput(child.Between(c.output, noteStarted, noteStopping)))
+		t.recognizeOversizedAppend()
 	}
 	return []results.Trial{t.result}, cmp.Or(ctx.Err(), err)
 }

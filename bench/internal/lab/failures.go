@@ -13,6 +13,8 @@ import (
 	"raftlab/bench/internal/experiment/variant"
 	"raftlab/bench/internal/lab/testbed"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/param"
+	"raftlab/internal/dial"
 )
 
 // maxFailedStarts is the number of consecutive trials that may fail to start before the run stops.
@@ -43,6 +45,24 @@ func (f *failures) checkAll() error {
 		first = cmp.Or(first, fmt.Errorf("%w: %s", ErrAllFailed, message))
 	}
 	return first
+}
+
+// recognizeOversizedAppend explains a broken trial of a library whose transport shows its stall only in its log, which
+// the problem quotes.
+func (t *trial) recognizeOversizedAppend() {
+	r := &t.result
+	isKnown := r.Limit != nil && r.Limit.Kind == results.LimitStalls
+	if isKnown || t.spec.Design == nil || dial.FindSizeRejection(r.Problem) == "" {
+		return
+	}
+	limits := arithmetic.MessageLimitsOf(t.spec, true)
+	r.Limit = &results.Limit{Kind: results.LimitStalls, Bytes: uint64(limits.MessageSize)}
+	remedy := "cut the values with chunk-size"
+	if count := limits.MaxAppendCount(); count > 0 {
+		remedy = fmt.Sprintf("set %s=%d", t.job.Variant.NameOf(param.AppendCount.Name), count)
+	}
+	const text = "replication stalls: the appends exceed max-message-size=%s; raise that limit, or %s. Its error is %q"
+	r.Problem = fmt.Sprintf(text, limits.MessageSize, remedy, dial.FindSizeRejection(r.Problem))
 }
 
 // limitOf returns the limit that explains the error of a trial, or nil.

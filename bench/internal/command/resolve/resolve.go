@@ -159,6 +159,7 @@ func (r *resolver) load(presets experiment.Presets, isPlain bool) (*experiment.E
 		return nil, err
 	}
 	e.UseNamesOf(r.soleTarget)
+	e.FitTo(r.soleTarget)
 	if isPlain {
 		if err := e.MakePlain(); err != nil {
 			return nil, err

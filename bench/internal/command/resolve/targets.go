@@ -12,11 +12,11 @@ import (
 
 // targetsOf returns the sorted names of the targets that a request measures.
 func targetsOf(req request.Request, targets *driver.Registry) []string {
-	var names []string
 	e, err := experiment.Load(cmp.Or(req.Experiment, experiment.PlainLoad), targets)
-	if err == nil { // the resolver reports an error
-		names = e.Targets()
+	if err != nil { // the resolver then finds the same error
+		return targets.Names()
 	}
+	names := e.Targets()
 	for _, p := range req.Presets {
 		if name, ok := p.Settings[param.Target.Name]; ok {
 			names = []string{name}

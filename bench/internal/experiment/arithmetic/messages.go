@@ -55,6 +55,14 @@ func (l MessageLimits) MaxAppendSize() setting.Size {
 	return setting.Size(transport.FittingAppendSize(int(l.MessageSize)))
 }
 
+// MaxAppendCount returns the largest safe value of append-count if appends are not split, or 0 if there is none.
+func (l MessageLimits) MaxAppendCount() int {
+	if l.maxEntrySize == 0 {
+		return 0
+	}
+	return int(l.MessageSize / l.maxEntrySize)
+}
+
 // AppendsFit reports whether appends are split, or else kept within a message by their size or their count.
 func (l MessageLimits) AppendsFit() bool {
 	sizeByCount := float64(l.AppendCount) * float64(l.maxEntrySize)

@@ -6,7 +6,8 @@
 name: message-limit-short
 question: What does the message-size limit cost a stream, and one RPC per chunk?
 subject: max-message-size
-fixed: {topology: simulated, link-delay: 10ms, link-bandwidth: 50MB/s, value-size: 250KiB, clients: 12, keys: 16}
+fixed: {chunking: fragment, topology: simulated, link-delay: 10ms, link-bandwidth: 50MB/s, value-size: 250KiB, clients: 12,
+        keys: 16}
 vary:
   peer-transport: [stream, unary]
 include:

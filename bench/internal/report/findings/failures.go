@@ -56,6 +56,7 @@ func failures(r *report.Report, withOverloads bool) []string {
 func describeLimits(r *report.Report, result *answer.Result) []string {
 	var limits []results.Limit
 	keys := map[results.Limit][]param.Key{}
+	var appendSize string
 	for _, id := range result.Variants() {
 		v := r.Variant(id)
 		if v.Limit == nil {
@@ -64,10 +65,10 @@ func describeLimits(r *report.Report, result *answer.Result) []string {
 		if !slices.Contains(limits, *v.Limit) {
 			limits = append(limits, *v.Limit)
 		}
+		appendSize = v.Variant.NameOf(param.AppendSize.Name)
 		keys[*v.Limit] = append(keys[*v.Limit], keyAtLimit(r, result, v))
 	}
 	options := results.OptionsOf(r.Run.Presets)
-	appendSize := r.Run.Variant(result.Variants()[0]).NameOf(param.AppendSize.Name)
 	var sentences []string
 	for _, limit := range limits {
 		subject := advice.List(keys[limit], func(names []string) string { return humanize.ShortList(names, phrase.MaxNamed) })

@@ -204,8 +204,17 @@ func onlySplits(limit string, v *answer.VariantSummary) bool {
 }
 
 // limitsHit returns the names of the limits that delayed or rejected something, in alphabetical order.
-func limitsHit(v *answer.VariantSummary) []string {
-	return xslices.Filter(slices.Sorted(maps.Keys(v.LimitsHit)), func(name string) bool { return !onlySplits(name, v) })
+func limitsHit(v *answer.VariantSummary) []string { return slices.Sorted(maps.Keys(limitCounts(v))) }
+
+// limitCounts returns how often a variant reached each of its [limitsHit], by the name that its target uses.
+func limitCounts(v *answer.VariantSummary) map[string]uint64 {
+	counts := map[string]uint64{}
+	for name, n := range v.LimitsHit {
+		if !onlySplits(name, v) {
+			counts[v.Variant.NameOf(name)] = n
+		}
+	}
+	return counts
 }
 
 // countLimitsHit says how often a variant reached each of its [limitsHit].
@@ -213,7 +222,7 @@ func countLimitsHit(v *answer.VariantSummary) string {
 	var parts []string
 	for _, name := range limitsHit(v) {
 		times := "once"
-		if n := v.LimitsHit[name]; n > 1 {
+		if n := limitCounts(v)[name]; n > 1 {
 			times = humanize.Integer(n) + " times"
 		}
 		parts = append(parts, phrase.Aside(name, times))

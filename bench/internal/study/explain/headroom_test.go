@@ -26,6 +26,11 @@ func TestNoChangeRisksAnOversizedMessage(t *testing.T) {
 		{flags: "append-size=3MiB", change: "chunking=raft"},
 		{flags: "chunking=none", change: "max-message-size=16MiB", want: "append-size=8MiB max-message-size=16MiB"},
 		{flags: "chunking=none", change: "batching=none", want: "batching=none"},
+		{
+			flags: "preset=hashicorp-raft transport=grpc value-size=5MiB", change: "max-message-size=16MiB",
+			want: "MaxAppendEntries=3 max-message-size=16MiB",
+		},
+		{flags: "preset=etcd-raft", change: "MaxSizePerMsg=4MiB", want: "MaxSizePerMsg=2MiB"},
 		{flags: "preset=openraft-0.9", change: "append-count=1200", want: "append-count=1200"},
 		{flags: "preset=openraft-0.9 value-size=8KiB", change: "append-count=1200"},
 		{flags: "preset=openraft-0.9 value-size=32KiB", change: "max-message-size=16MiB", want: "max-message-size=16MiB"},

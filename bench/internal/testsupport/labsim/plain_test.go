@@ -43,7 +43,7 @@ func TestPlainLoadFollowsItsFlags(t *testing.T) {
 		want       string
 	}{
 		{flags: "--duration 500ms", rows: 5, want: `requests in 0.5 s`},
-		{flags: "--duration 2s --repetitions 3", rows: 30, want: `in 6 s.* geometric mean of 3`},
+		{flags: "--duration 2s --repetitions 3", rows: 30, want: `\(0 errors\).* geometric mean of 3`},
 		{flags: "--duration 2s --set op=mixed --set keys=10 --verify", rows: 10, want: ` get \d.* are linearizable`},
 		{flags: "--set rate=20", rows: 10, want: `open loop.* in 10 s`},
 		{flags: "--set rate=5000", code: 1, rows: 10, want: `out of clients: clients=4 can send only (99.*|100) of 5k`},

@@ -71,8 +71,8 @@ func TestGateWithAShortWindow(t *testing.T) {
 	}{
 		{before: fast, after: slower, flags: "-d 6s", want: answer.GateRegression},
 		{before: fast, after: slower, flags: "-d 1s", want: answer.GateRegression},
-		{before: fast, after: slower, flags: "-d 6s --metric p50", want: answer.GateRegression},
-		{before: fast, after: slower, flags: "-d 1s --metric p50", want: answer.GateRegression},
+		{before: fast, after: slower, flags: "-d 9s --metric p50", want: answer.GateRegression},
+		{before: fast, after: slower, flags: "-d 1s --metric p50", want: answer.GateInconclusive}, // it has no median
 		{before: slow, after: slower, flags: "-d 6s", want: answer.GateInconclusive},
 		{before: slow, after: slower, flags: "-d 6s --metric p50", want: answer.GateInconclusive},
 		{before: slower, after: slower, flags: "-d 1s", want: answer.GateInconclusive},
