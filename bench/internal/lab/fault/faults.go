@@ -96,7 +96,7 @@ func (inj *Injector) endFault(ctx context.Context, s *step) error {
 	}
 
 	n := inj.bed.Nodes.Node(s.node.ID) // it may have been restarted
-	returns := s.Action.HoldsBackNode() && len(inj.bed.Nodes.Nodes()) > 1
+	returns := s.Action.HoldsBackNode() && len(inj.bed.Nodes.AllNodes()) > 1
 	c := catchUp{node: n}
 	if returns {
 		c.usage = inj.startMeter(ctx, n.ID)

@@ -246,7 +246,7 @@ func (inj *Injector) restart(ctx context.Context, s *step) error {
 	}, func(ctx context.Context) error {
 		s.node = c.node
 		inj.extendLinkFaults(s)
-		if len(inj.bed.Nodes.Nodes()) > 1 {
+		if len(inj.bed.Nodes.AllNodes()) > 1 { // the others may be about to restart too
 			inj.timeReturn(ctx, c)
 		} else {
 			inj.logEvent("", id, "node %d accepted connections again", id)
