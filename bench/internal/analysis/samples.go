@@ -156,6 +156,7 @@ func (s *Samples) addTrial(t *results.Trial, metrics []*results.Metric) {
 	s.Trials++
 	s.Samples += t.Operations
 	s.NotBehind = (s.Trials == 1 || s.NotBehind) && t.CatchUpSource == results.NotBehind
+	s.NoDowntime = (s.Trials == 1 || s.NoDowntime) && t.NoDowntime
 	s.HidesDowntime = s.HidesDowntime || s.Variant.HidesDowntime(t, results.MetricP99)
 	s.countOperations(t)
 	if t.Overloaded {

@@ -112,3 +112,24 @@ func TestSourceOfACatchUp(t *testing.T) {
 		assert.Equal(t, want, simulateEvents(t, fixed+retention, "", false).Trials[0].CatchUpSource, retention)
 	}
 }
+
+// The node that restarts first has no peer yet, but it may become the leader that the others have to reach.
+func TestAllNodesCatchUpAfterAllHaveRestarted(t *testing.T) {
+	const kills = "kill 3 at 200ms; kill 2 at 300ms; kill 1 at 500ms; " // only node 1 has the longest log
+	const restarts = "restart killed at 600ms; restart killed at 700ms; restart killed at 1900ms"
+	trial := simulateEvents(t, "storage: wal, rate: 50, keys: 10, events: "+kills+restarts, "", true).Trials[0]
+	var descriptions []string
+	for _, e := range trial.Events {
+		descriptions = append(descriptions, e.Description)
+	}
+	assert.Subset(t, descriptions, []string{"node 1 caught up", "node 2 caught up", "node 3 caught up"})
+	assert.False(t, trial.Censored(results.MetricCatchUp))
+}
+
+func TestOnlyAKilledLeaderCausesDowntime(t *testing.T) {
+	const vary = "vary: {events: [kill follower at 1s, kill leader at 1s]}"
+	run := simulateEvents(t, "link-delay: 1ms, rate: 50, keys: 10", vary, true)
+	summary := runtest.Summarize(run)
+	assert.Regexp(t, `^none \(.* ms\)$`, tables.MetricCell(&summary.Variants[0], results.MetricDowntime).Text)
+	assert.Regexp(t, `^[0-9.]+ ms$`, tables.MetricCell(&summary.Variants[1], results.MetricDowntime).Text)
+}

@@ -67,4 +67,10 @@ type DowntimeResult struct {
 	// sending such an operation until any of them succeeded, in nanoseconds. It is at least the
 	// downtime of all types together.
 	DowntimeByOperation map[string]int64 `json:"downtime_by_operation_ns,omitempty"`
+	// NoDowntime reports that the cluster kept its leader and its quorum, and that DowntimeNs is only the time of an
+	// ordinary request. That time still serves to compare the trial with one that had an outage.
+	NoDowntime bool `json:"no_downtime,omitempty"`
 }
+
+// HadOutage reports whether the clients have seen a downtime that is more than the time of an ordinary request.
+func (r *DowntimeResult) HadOutage() bool { return r.DowntimeNs > 0 && !r.NoDowntime }

@@ -16,7 +16,10 @@ func (v *Variant) HidesDowntime(t *Trial, metric string) bool {
 	if v.Rate() > 0 || t.Operations == 0 || !IsLatency(metric) || MetricByKey(metric).Quantile == 1 {
 		return false
 	}
-	downtimeS := min(float64(t.DowntimeNs)/1e9, t.WindowS-t.DowntimeStartS)
+	var downtimeS float64
+	if t.HadOutage() {
+		downtimeS = min(float64(t.DowntimeNs)/1e9, t.WindowS-t.DowntimeStartS)
+	}
 	if pauseS := t.longestPauseS(); pauseS >= minUnplannedPauseS && !v.IsSimulated() {
 		downtimeS = max(downtimeS, pauseS)
 	}

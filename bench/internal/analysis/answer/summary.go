@@ -77,6 +77,8 @@ type VariantSummary struct {
 	// HidesDowntime reports that a closed loop has omitted the requests of a downtime. Its histograms then lack
 	// them, and it has no percentiles; see [results.Variant.HidesDowntime].
 	HidesDowntime bool `json:"hides_downtime,omitempty"`
+	// NoDowntime reports that the downtime in Metrics is that of an ordinary request, because no trial had an outage.
+	NoDowntime bool `json:"no_downtime,omitempty"`
 	// NotBehind reports that there is no catch-up time, because the returning nodes of all trials had missed nothing.
 	NotBehind bool `json:"not_behind,omitempty"`
 	// Limit is set if the variant failed because the load exceeds its message-size limit.

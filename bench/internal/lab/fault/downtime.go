@@ -9,14 +9,26 @@ import (
 	"raftlab/bench/internal/results/warning"
 )
 
+// While a cluster keeps its leader, a wait is an outage only if it exceeds both of these.
+const (
+	// ordinaryFactor multiplies the slowest request before the first event. Later ones are more, and so reach
+	// further into the tail.
+	ordinaryFactor = 3
+	// ordinaryPause is what the scheduler or the garbage collector of a busy machine can add to any request.
+	ordinaryPause = 50 * time.Millisecond
+)
+
 // MeasureDowntime returns the longest outage since the first planned event, for each operation type
 // of a mixed load and for the trial. A variant without events gets the longest one of its whole
 // window, for comparison.
 //
 // Downtime that outlasts the window ends with the first response after it. If there was no such
 // response, the downtime is a lower bound.
+//
+// keptLeader says that neither an event nor an election has taken the leader or its quorum away. A failover is
+// a downtime however short it is, but without one, the longest wait may be that for an ordinary request.
 func MeasureDowntime(
-	measured *load.Measurement, events []results.Event, operationTypes []string,
+	measured *load.Measurement, events []results.Event, operationTypes []string, keptLeader bool,
 ) (r results.DowntimeResult, doubts results.Doubts) {
 	if measured.Plan.MaxCompletions == 0 || measured.Operations == 0 {
 		return r, doubts
@@ -62,7 +74,26 @@ func MeasureDowntime(
 	}
 	r.DowntimeNs = int64(longest.length)
 	r.DowntimeStartS = longest.start.Seconds()
+	r.NoDowntime = keptLeader && isOrdinary(longest.length, measured.Completions, firstEvent)
 	return r, doubts
+}
+
+// isOrdinary reports whether no operation has failed, and a wait does not stand out from those before the first
+// event. If that event leaves no time for an operation, the fastest one stands in.
+func isOrdinary(wait time.Duration, completions []load.Completion, firstEvent time.Duration) bool {
+	var slowestBefore time.Duration
+	fastest := load.Never
+	for _, c := range completions {
+		if c.Failed {
+			return false
+		}
+		service := c.End - c.Sent()
+		fastest = min(fastest, service)
+		if c.End <= firstEvent {
+			slowestBefore = max(slowestBefore, service)
+		}
+	}
+	return wait <= max(ordinaryPause, ordinaryFactor*max(slowestBefore, fastest))
 }
 
 // outage is a time in which operations were waiting or failing, and none was acknowledged.

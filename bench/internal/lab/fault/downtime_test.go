@@ -47,7 +47,7 @@ func newMeasurement(completions []load.Completion) *load.Measurement {
 func measureDowntime(trial *results.Trial, measured *load.Measurement, operationTypes []string) {
 	measured.End = measured.Start.Add(time.Duration(trial.WindowS * float64(time.Second)))
 	var doubts results.Doubts
-	trial.DowntimeResult, doubts = MeasureDowntime(measured, trial.Events, operationTypes)
+	trial.DowntimeResult, doubts = MeasureDowntime(measured, trial.Events, operationTypes, false)
 	trial.AddDoubts(doubts)
 }
 
@@ -111,6 +111,36 @@ func TestMeasureDowntime(t *testing.T) {
 			startsNear := func(stall [2]time.Duration) bool { return (stall[0] - start).Abs() <= 2*ms }
 			assert.True(t, slices.ContainsFunc(c.stalls, startsNear), "%s: starts at %v", name, start)
 		}
+	}
+}
+
+func TestOrdinaryRequestIsNoDowntime(t *testing.T) {
+	failed := completion(load.SmallPut, 2000*ms, 2001*ms)
+	failed.Failed = true
+	for name, c := range map[string]struct {
+		before, after time.Duration // the time of a request on each side of the event, or 0 if there is none
+		more          []load.Completion
+		lostLeader    bool
+		isOutage      bool
+	}{
+		"a little slower":            {before: 4 * ms, after: 10 * ms},
+		"a pause of the machine":     {before: ms, after: 40 * ms},
+		"a long link":                {before: 200 * ms, after: 400 * ms},
+		"a long link from the start": {after: 200 * ms},
+		"far slower":                 {before: 4 * ms, after: 100 * ms, isOutage: true},
+		"far slower on a long link":  {before: 200 * ms, after: 700 * ms, isOutage: true},
+		"a failure":                  {before: 4 * ms, after: 10 * ms, more: []load.Completion{failed}, isOutage: true},
+		"a quick failover":           {before: 4 * ms, after: 10 * ms, lostLeader: true, isOutage: true},
+	} {
+		completions := append(c.more, completion(load.SmallPut, 3000*ms, 3000*ms+c.after))
+		if c.before > 0 {
+			completions = append(completions, completion(load.SmallPut, 0, c.before))
+		}
+		measured := newMeasurement(completions)
+		measured.End = measured.Start.Add(5 * time.Second)
+		r, _ := MeasureDowntime(measured, []results.Event{{OffsetS: 1, Action: eventscript.ActionKill}}, nil, !c.lostLeader)
+		assert.Equal(t, c.isOutage, r.HadOutage(), name)
+		assert.GreaterOrEqual(t, time.Duration(r.DowntimeNs), c.after, "%s: comparisons need the time", name)
 	}
 }
 

@@ -48,7 +48,15 @@ func downtimeHeadline(r *report.Report, result *answer.Result) string {
 }
 
 func formatDowntime(r *report.Report, v *answer.VariantSummary) string {
+	if v.NoDowntime {
+		return "none (the longest wait was " + formatLongestWait(v) + ")"
+	}
 	return r.FormatDowntime(&v.Variant, func(metric string) stats.Estimate { return v.Metrics[metric] })
+}
+
+// formatLongestWait formats what a variant without any downtime has in its place.
+func formatLongestWait(v *answer.VariantSummary) string {
+	return phrase.Estimate(results.MetricByKey(results.MetricDowntime), v.Metrics[results.MetricDowntime])
 }
 
 // describeDowntime formats the downtime of a variant that is shown by itself. It names the failure detector if

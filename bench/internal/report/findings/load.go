@@ -140,7 +140,7 @@ func (m measurement) stats(r *report.Report) doc.Stats {
 	if metric, ok := usageMetric(r.Run); ok {
 		primary = metric.Key
 	}
-	list := variantStats(r, m.VariantSummary, primary)
+	var list doc.Stats
 	if m.downtime(r) != "" {
 		downtime := MetricStat(r, m.VariantSummary, results.MetricDowntime)
 		if m.Variant.DetectsKilledLeader() {
@@ -148,7 +148,8 @@ func (m measurement) stats(r *report.Report) doc.Stats {
 		}
 		list = append(list, downtime)
 	}
-	return list
+	list = append(list, MetricStat(r, m.VariantSummary, results.MetricCatchUp))
+	return append(list.Shown(), variantStats(r, m.VariantSummary, primary)...)
 }
 
 // throughput gives the rates with the work and the time from which they follow. The mean of several trials is

@@ -35,6 +35,10 @@ func MetricStat(r *report.Report, v *answer.VariantSummary, metric string) doc.S
 	if cell.Range != "" {
 		stat.Detail = phrase.IntervalHeading([]stats.Estimate{e}) + " " + cell.Range
 	}
+	if metric == results.MetricDowntime && v.NoDowntime {
+		stat.Value = "none"
+		stat.Detail = "longest wait " + formatLongestWait(v)
+	}
 	if metric == results.MetricLeaderCPU {
 		stat.Name += " per operation"
 	}

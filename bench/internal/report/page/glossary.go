@@ -82,7 +82,8 @@ var terms = []doc.Property{
 		Name: "downtime",
 		Value: "The longest time in which requests were waiting or failing and none succeeded, around an event or, " +
 			"without events, in the whole measurement window. Under a mixed load, each operation type has a " +
-			"downtime of its own, and the longest one counts.",
+			"downtime of its own, and the longest one counts. It is “none” if the leader stayed, and the longest " +
+			"wait, which follows in parentheses, was that of an ordinary request.",
 	},
 	{
 		Name: "leader CPU",

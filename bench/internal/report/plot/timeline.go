@@ -142,7 +142,7 @@ func timelineChart(r *report.Report, v *answer.VariantSummary) *chart.Chart {
 		Y:        chart.Linear(max(1, top)).Labeled("throughput (ops/s)", humanize.Count),
 		Series:   []chart.Series{throughput},
 	}
-	if t.DowntimeNs > 0 {
+	if t.HadOutage() {
 		text := "downtime: " + downtime
 		c.Outages = []chart.Span{{From: t.DowntimeStartS, To: t.DowntimeStartS + float64(t.DowntimeNs)/1e9, Tooltip: text}}
 		c.Legend = append(c.Legend, chart.Key{Text: text, Sample: chart.Band, Style: chart.Outage})
@@ -200,6 +200,8 @@ func describeEffect(t *results.Trial, metric *results.Metric, downtime string) s
 		effect = humanize.Plural(int(t.Operations), "request") + " succeeded in the whole trial"
 	case trialEstimate(t, metric).Center <= 0:
 		effect = "throughput averaged " + humanize.Count(t.OpsPerS) + " ops/s over the whole trial"
+	case metric.Key == results.MetricDowntime && t.NoDowntime:
+		effect = "there was no downtime"
 	case metric.Key == results.MetricDowntime:
 		effect = "the downtime was " + downtime
 	default:

@@ -2,6 +2,7 @@ package tables
 
 import (
 	"cmp"
+	"strings"
 
 	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/report"
@@ -36,6 +37,9 @@ func (c *column) cell(v *answer.VariantSummary) Cell {
 	}
 	if c.Key == results.MetricCatchUp && v.NotBehind {
 		out.Text = "not behind"
+	}
+	if strings.HasSuffix(c.Key, results.MetricDowntime) && v.NoDowntime && out.Text != "" {
+		out = Cell{Text: "none (" + out.Text + ")"} // a comparison refers to the longest wait
 	}
 	if c.Key == results.MetricFailedOps {
 		if v.Errors > 0 {

@@ -154,6 +154,28 @@ func TestDowntimeNamesTheFailureDetectorThatShortensIt(t *testing.T) {
 	}
 }
 
+func TestOrdinaryWaitIsNotCalledDowntime(t *testing.T) {
+	run, trial := newLoad()
+	run.Variants[0].Config["events"] = "kill follower at 1s"
+	trial.DowntimeResult = results.DowntimeResult{DowntimeNs: 9e6, NoDowntime: true}
+	assert.Contains(t, digest(t, run), "Downtime none (the longest wait was 9 ms)")
+}
+
+func TestDowntimeAndCatchUpAreTheFirstCards(t *testing.T) {
+	run, trial := newLoad()
+	trial.DowntimeNs = 2e9
+	trial.CatchUpS = 1.5
+	cards := func() []string {
+		r := &report.Report{Run: run}
+		all.Analyze(r)
+		s := r.Findings.Stats
+		return []string{s[0].Name + ": " + s[0].Value, s[1].Name + ": " + s[1].Value}
+	}
+	assert.Equal(t, []string{"Downtime: 2 s", "Catch-up time: 1.5 s"}, cards())
+	trial.NoDowntime = true
+	assert.Equal(t, []string{"Downtime: none", "Catch-up time: 1.5 s"}, cards())
+}
+
 func TestLatencyAtTheLimitOfASimulatedCPUIsABound(t *testing.T) {
 	run, trial := newLoad()
 	trial.Utilization = results.Utilizations{{Resource: results.Resource{Kind: results.ResourceNodeCPU}, Busy: 0.98}}
