@@ -86,6 +86,7 @@ const (
 	LayerTransport   Layer = "transport"   // raftlab's peer transport
 	LayerRaft        Layer = "raft"        // the Raft library, the loop that drives it, and its log
 	LayerStore       Layer = "store"       // request handlers and the state machine
+	LayerUser        Layer = "user"        // packages outside the standard library, raftlab and its dependencies
 	LayerGenerator   Layer = "generator"   // the load generator, if it shares the process
 	LayerProfiler    Layer = "profiler"    // the overhead of profiling
 	LayerOther       Layer = "other"       // everything else

@@ -299,6 +299,7 @@ var layerLabels = map[results.Layer]string{
 	results.LayerGRPC:      "gRPC",
 	results.LayerTLS:       "TLS",
 	results.LayerRaft:      "Raft",
+	results.LayerUser:      "your code",
 	results.LayerGenerator: "load generator",
 }
 

@@ -30,6 +30,7 @@ var layerNames = map[results.Layer]string{
 	results.LayerTransport:   "peer transport",
 	results.LayerRaft:        "Raft and its log",
 	results.LayerStore:       "request handlers and store",
+	results.LayerUser:        "your code",
 	results.LayerGenerator:   "load generator",
 	results.LayerProfiler:    "profiling overhead",
 	results.LayerOther:       "other code",

@@ -55,6 +55,7 @@ func TestSummarize(t *testing.T) {
 
 func TestLayers(t *testing.T) {
 	const handler = " raftlab/kv/internal/kvservice.(*Service).Put google.golang.org/grpc.(*Server).handleStream"
+	const library = " github.com/hashicorp/raft.(*Raft).runFSM"
 	for stack, want := range map[string]results.Layer{
 		"runtime.memmove" + handler:                               results.LayerStore,
 		"runtime.futex runtime.mallocgc" + handler:                results.LayerMemory,
@@ -66,7 +67,15 @@ func TestLayers(t *testing.T) {
 		"crypto/aes.encrypt crypto/tls.(*Conn).Write" + handler:   results.LayerTLS,
 		"golang.org/x/net/http2/hpack.(*Decoder).Write" + handler: results.LayerGRPC,
 
-		"example.com/ours.(*Node).Put raftlab/bench/internal/driver.(*directClient).Put.func1": results.LayerStore,
+		"runtime.memmove main.(*fsm).Apply" + library:             results.LayerUser,
+		"sort.Sort mystore.Apply" + library:                       results.LayerUser,
+		"github.com/acme/kv/fsm.Apply" + library:                  results.LayerUser,
+		"main.apply[go.shape.*go.etcd.io/raft/v3.T]" + library:    results.LayerUser,
+		"syscall.write example.com/ours.Apply" + library:          results.LayerSyscalls,
+		"raftlab/bench/stores/hashicorp.(*store).Apply" + library: results.LayerStore,
+		"aeshashbody type:.eq.example.com/ours.T" + library:       results.LayerRaft,
+		"slices.Sort[example.com/ours.T]" + library:               results.LayerRaft,
+		"github.com/armon/go-metrics.Set" + library + " main.run": results.LayerRaft,
 	} {
 		assert.Equal(t, want, layerOf(strings.Fields(stack)), stack)
 	}

@@ -28,7 +28,8 @@ var enclosingRules = []layerRule{
 }
 
 // innermostRules claim a sample by the innermost function that any of them matches. Helpers that none
-// matches, such as memmove and maps, thereby count toward their callers. The first match wins.
+// matches, such as memmove and maps, thereby count toward their callers, unless they are the user's code. The
+// first match wins.
 var innermostRules = []layerRule{
 	{layer: results.LayerSyscalls, prefixes: []string{"syscall.", "golang.org/x/sys/unix.", "internal/poll."}},
 	{layer: results.LayerScheduler, prefixes: []string{
@@ -46,11 +47,10 @@ var innermostRules = []layerRule{
 		"go.etcd.io/raft", "github.com/hashicorp/raft", "github.com/lni/dragonboat",
 		"raftlab/kv/internal/replica.", "raftlab/kv/internal/storage.",
 	}},
-	{layer: results.LayerStore, prefixes: []string{ // these call the code of a hosted node, whatever its package is
-		"raftlab/bench/internal/driver.(*directClient).Put.func", "raftlab/bench/internal/driver.(*directClient).Get.func",
-	}},
 	{layer: results.LayerGenerator, prefixes: []string{"raftlab/bench/internal/", "raftlab/kv/client."}},
-	{layer: results.LayerStore, prefixes: []string{"raftlab/kv", "go.etcd.io/", "github.com/nats-io/"}},
+	{layer: results.LayerStore, prefixes: []string{
+		"raftlab/kv", "raftlab/bench/stores/", "go.etcd.io/", "github.com/nats-io/",
+	}},
 }
 
 func (r layerRule) matches(function string) bool { return hasAnyPrefix(function, r.prefixes) }
@@ -71,6 +71,9 @@ func layerOf(stack []string) results.Layer {
 			if rule.matches(function) {
 				return rule.layer
 			}
+		}
+		if isUserCode(function) {
+			return results.LayerUser
 		}
 	}
 	return results.LayerOther
