@@ -44,10 +44,10 @@ func (m *Monitor) tolerance() time.Duration { return max(closeLag, m.cfg.Delay+2
 
 // Return tells the monitor that a node has joined or returned, and has been catching up since start.
 func (m *Monitor) Return(n *cluster.Node, start time.Time) *Period {
-	m.Excuse(n) // ends its previous period
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	t := m.trackOf(n)
+	t.endPeriod()
 	t.isFaulted = false
 	t.latest = nil
 	t.period = &Period{

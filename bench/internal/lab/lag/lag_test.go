@@ -300,6 +300,33 @@ func TestFaultIsExcused(t *testing.T) {
 	})
 }
 
+// A restarted node reports the index 0 until it has replayed its log.
+func TestLagBeginsWithTheOutageAndDoesNotExceedIt(t *testing.T) {
+	const killS, restartS, replayedS = 5.1, 6.1, 6.4
+	node := func(s float64) *driver.Observation {
+		switch {
+		case s < killS || s > replayedS:
+			return asOf(s)
+		case s < restartS:
+			return nil
+		}
+		return &driver.Observation{}
+	}
+	synctest.Test(t, func(t *testing.T) {
+		m, n := newMonitor(node, stopwatch())
+		runLoad(t, m, func(ctx context.Context) {
+			time.Sleep(killS * 1000 * time.Millisecond)
+			m.Excuse(n)
+			time.Sleep(time.Second)
+			m.Await(ctx, m.Return(n, time.Now()), func() {})
+		})
+		series := m.Series()[1]
+		lastLevel := slices.IndexFunc(series.LagsS, func(lag float64) bool { return lag > 0 }) - 1
+		assert.InDelta(t, killS, series.OffsetsS[lastLevel], 0.002)
+		assert.InDelta(t, replayedS-killS, slices.Max(series.LagsS), 0.02)
+	})
+}
+
 func TestTrailingByChanceIsNoFailure(t *testing.T) {
 	halfAsFast := func(s float64) *driver.Observation { return asOf(s / 2) }
 	for id, want := range map[uint64]string{2: "still growing$", 3: `^warning: a follower ended up to [\d.]+ s behind`} {

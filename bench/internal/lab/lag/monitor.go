@@ -68,7 +68,8 @@ type track struct {
 	installed uint64
 	// isFaulted is true while an event keeps the node from following the leader.
 	isFaulted bool
-	period    *Period // the most recent one
+	faults    []time.Duration // when each of these events began
+	period    *Period         // the most recent one
 }
 
 // Period is a time in which nothing keeps a node from following the leader. It begins with the trial
@@ -204,9 +205,14 @@ func (m *Monitor) Excuse(n *cluster.Node) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	t := m.trackOf(n)
+	if !t.isFaulted {
+		t.faults = append(t.faults, m.now())
+	}
 	t.isFaulted = true
-	t.period.to = min(t.period.to, len(t.readings))
+	t.endPeriod()
 }
+
+func (t *track) endPeriod() { t.period.to = min(t.period.to, len(t.readings)) }
 
 func isUnfaulted(t *track) bool { return !t.isFaulted && !t.node.Exited() }
 
@@ -337,11 +343,11 @@ func (m *Monitor) Series() []results.FollowerLag {
 	for _, t := range m.tracks {
 		series := results.FollowerLag{Node: t.node.ID}
 		hasFollowed := false
-		for _, r := range until(t.readings, m.loadEnd) {
-			if r.asked >= m.windowStart {
-				series.OffsetsS = append(series.OffsetsS, seconds(r.asked-m.windowStart))
-				series.LagsS = append(series.LagsS, seconds(m.log.lag(r)))
-				hasFollowed = hasFollowed || !r.leads
+		for _, p := range m.log.points(until(t.readings, m.loadEnd), t.faults) {
+			if p.at >= m.windowStart {
+				series.OffsetsS = append(series.OffsetsS, seconds(p.at-m.windowStart))
+				series.LagsS = append(series.LagsS, seconds(p.lag))
+				hasFollowed = hasFollowed || !p.leads
 			}
 		}
 		if hasFollowed {

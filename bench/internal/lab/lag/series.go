@@ -70,6 +70,35 @@ func (log leaderLog) lags(readings []reading) []time.Duration {
 	return lags
 }
 
+// point is the lag of a node at some time.
+type point struct {
+	at, lag time.Duration
+	leads   bool
+}
+
+// points returns the lag of a node at its readings, and at the start of each fault between them, until which it
+// is taken to be what it last was. From there, it grows no faster than time passes: a restarted node reports a
+// lower index while it replays its own log, but it lacks only what was written since it was killed.
+func (log leaderLog) points(readings []reading, faults []time.Duration) []point {
+	var points []point
+	var fault *point // the latest one
+	for _, r := range readings {
+		for ; len(faults) > 0 && faults[0] < r.asked; faults = faults[1:] {
+			if len(points) > 0 {
+				fault = new(points[len(points)-1])
+				fault.at = faults[0]
+				points = append(points, *fault)
+			}
+		}
+		p := point{at: r.asked, lag: log.lag(r), leads: r.leads}
+		if fault != nil {
+			p.lag = min(p.lag, fault.lag+p.at-fault.at)
+		}
+		points = append(points, p)
+	}
+	return points
+}
+
 // medianLag requires at least one reading.
 func (log leaderLog) medianLag(readings []reading) time.Duration {
 	return stats.UpperMedian(log.lags(readings))
