@@ -34,10 +34,10 @@ const (
 	maxBurst = 3
 )
 
-// timelineCharts returns a timeline for each schedule of events, or nil if the run has no events. Of
-// the variants with the same schedule it shows the baseline, or else the first. If the run compares
+// timelineVariants returns a variant for each schedule of events, or none if the run has no events. Of
+// the variants with the same schedule it chooses the baseline, or else the first. If the run compares
 // the downtime of several variants under a single schedule, each of them gets a timeline.
-func timelineCharts(r *report.Report) []*chart.Chart {
+func timelineVariants(r *report.Report) []*answer.VariantSummary {
 	variants := xslices.Filter(report.WorkingVariants(r), func(v *answer.VariantSummary) bool {
 		return typicalTrial(r, v) != nil
 	})
@@ -56,9 +56,13 @@ func timelineCharts(r *report.Report) []*chart.Chart {
 	if len(perSchedule) > 1 || !r.Run.Design.IsAbout(results.MetricDowntime) {
 		variants = perSchedule
 	}
+	return variants[:min(len(variants), maxTimelines)]
+}
 
+// timelineCharts returns the timelines of [timelineVariants], on the same axes.
+func timelineCharts(r *report.Report) []*chart.Chart {
 	var charts []*chart.Chart
-	for _, v := range variants[:min(len(variants), maxTimelines)] {
+	for _, v := range timelineVariants(r) {
 		charts = append(charts, timelineChart(r, v))
 	}
 	chart.ShareAxes(charts)
@@ -143,9 +147,10 @@ func timelineChart(r *report.Report, v *answer.VariantSummary) *chart.Chart {
 		Series:   []chart.Series{throughput},
 	}
 	if t.HadOutage() {
-		text := "downtime: " + downtime
-		c.Outages = []chart.Span{{From: t.DowntimeStartS, To: t.DowntimeStartS + float64(t.DowntimeNs)/1e9, Tooltip: text}}
-		c.Legend = append(c.Legend, chart.Key{Text: text, Sample: chart.Band, Style: chart.Outage})
+		span := downtimeSpan(t)
+		span.Tooltip = "downtime: " + downtime
+		c.Outages = []chart.Span{span}
+		c.Legend = append(c.Legend, chart.Key{Text: span.Tooltip, Sample: chart.Band, Style: chart.Outage})
 	}
 	addEvents(c, t)
 
@@ -155,6 +160,14 @@ func timelineChart(r *report.Report, v *answer.VariantSummary) *chart.Chart {
 			t.Repetition, timelineMetric(r, v).Quantity, v.Trials))
 	}
 	return c
+}
+
+// downtimeSpan returns the downtime of a trial, which is empty if there was none.
+func downtimeSpan(t *results.Trial) chart.Span {
+	if !t.HadOutage() {
+		return chart.Span{}
+	}
+	return chart.Span{From: t.DowntimeStartS, To: t.DowntimeStartS + float64(t.DowntimeNs)/1e9}
 }
 
 // addEvents marks a trial's events in a chart with numbers, which its legend explains.

@@ -2,6 +2,7 @@ package plot
 
 import (
 	"cmp"
+	"slices"
 
 	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/report"
@@ -22,8 +23,13 @@ func TimeSeries(r *report.Report) map[string]doc.Charts {
 	}
 	groups := map[group][]*chart.Chart{}
 	byVariant := map[string][]*chart.Chart{}
+	timelines := timelineVariants(r)
 	for _, v := range r.Run.Variants {
 		charts := timeSeriesCharts(r.Run, v.ID)
+		hasTimeline := slices.ContainsFunc(timelines, func(s *answer.VariantSummary) bool { return s.Variant.ID == v.ID })
+		if hasTimeline && len(charts[0].Series) == 1 { // the timeline has shown the throughput of its only trial
+			charts = charts[1:]
+		}
 		if t := mostLaggingTrial(r.Run, v.ID); t != nil && !t.LeftFollowerBehind() {
 			charts = append(charts, lagChart(t))
 		}
@@ -92,15 +98,19 @@ func newTrialSeries(t *results.Trial) trialSeries {
 	window := t.SeriesInWindow()
 	interval := window[1].OffsetS
 	perInterval := t.Operations / uint64(len(window))
+	outage := totalOutage(t)
 	for i, p := range window {
+		x, isServed := placeInterval(p.OffsetS, p.OffsetS+interval, outage)
 		add := func(s *chart.Series, y float64, isAfterGap bool) {
 			s.Points = append(s.Points, chart.Point{
-				X:        p.OffsetS + interval/2,
+				X:        x,
 				Y:        stats.Estimate{Center: y},
 				AfterGap: isAfterGap,
 			})
 		}
-		add(&throughput, float64(p.Operations)/interval, false)
+		if isServed {
+			add(&throughput, float64(p.Operations)/interval, false)
+		}
 		addPercentile := func(s *chart.Series, quantile float64, ns int64) {
 			if hasPercentile(p, quantile) && p.P50Ns > 0 && answer.HasSamplesFor(quantile, perInterval) {
 				add(s, float64(ns), i > 0 && !hasPercentile(window[i-1], quantile))
@@ -112,7 +122,40 @@ func newTrialSeries(t *results.Trial) trialSeries {
 			add(&highest, float64(p.MaxNs), i > 0 && window[i-1].Operations == 0) // an outage has no latency
 		}
 	}
+	if outage.To > outage.From {
+		end := float64(len(window)) * interval
+		for _, edge := range []float64{outage.From, outage.To} {
+			throughput.Points = append(throughput.Points, chart.Point{X: min(max(edge, 0), end)})
+		}
+		slices.SortStableFunc(throughput.Points, func(a, b chart.Point) int { return cmp.Compare(a.X, b.X) })
+	}
 	return trialSeries{throughput: throughput, p50: p50, p99: p99, max: highest}
+}
+
+// totalOutage returns the downtime of a trial. It is empty if there was none, or if some type of operation was
+// served during it.
+func totalOutage(t *results.Trial) chart.Span {
+	for _, ns := range t.DowntimeByOperation {
+		if float64(ns) < (1-stats.EquivalenceMargin)*float64(t.DowntimeNs) {
+			return chart.Span{}
+		}
+	}
+	return downtimeSpan(t)
+}
+
+// placeInterval returns where to draw the responses of an interval: in the middle of its longer part outside an
+// outage. The middle of the whole could put the backlog that follows the outage inside it. isServed is false if the
+// outage covers the interval.
+func placeInterval(from, to float64, outage chart.Span) (x float64, isServed bool) {
+	before := min(to, outage.From) - from
+	after := to - max(from, outage.To)
+	switch {
+	case before <= 0 && after <= 0:
+		return (from + to) / 2, false
+	case before > after:
+		return from + before/2, true
+	}
+	return to - after/2, true
 }
 
 // hasPercentile reports whether a quantile of an interval's operations falls on an acknowledged

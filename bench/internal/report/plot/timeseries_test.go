@@ -1,6 +1,7 @@
 package plot_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -74,4 +75,52 @@ func TestTimeSeriesShareTheirAxesWithinAComparison(t *testing.T) {
 	for i := range byVariant["v01"] {
 		assertSameAxes(t, reporttest.ChartsOf([]doc.Block{doc.Charts{byVariant["v01"][i], byVariant["v02"][i]}}))
 	}
+}
+
+// backlogRun returns one trial whose downtime ends late in an interval, which then has the whole backlog.
+func backlogRun() (*results.Run, *results.Trial) {
+	b := runtest.NewBuilder(3, results.ExperimentInfo{Metric: results.MetricDowntime, Repetitions: 1, DurationS: 2})
+	b.AddMeasured(500, 4e5, "events=kill leader at 500ms")
+	b.AddTrials()
+	t := &b.Run.Trials[0]
+	t.Events = []results.Event{{OffsetS: 0.5, Description: "node 1 was killed", Action: eventscript.ActionKill}}
+	t.DowntimeResult = results.DowntimeResult{DowntimeStartS: 0.5, DowntimeNs: 450e6}
+	t.Series = nil
+	for i, operations := range []uint64{100, 100, 50, 0, 250, 100, 100, 100, 100, 100} {
+		t.Series = append(t.Series, results.Point{OffsetS: 0.2 * float64(i), Operations: operations, MaxNs: 1e6})
+	}
+	return b.Run, t
+}
+
+func TestTimelineHasNoThroughputInsideTheDowntime(t *testing.T) {
+	run, trial := backlogRun()
+	around := func() (xs, ys []float64) {
+		for _, p := range plot.TimelineCharts(reporttest.NewReport(run))[0].Series[0].Points[2:6] {
+			xs = append(xs, p.X)
+			ys = append(ys, p.Y.Center)
+		}
+		return xs, ys
+	}
+	xs, ys := around()
+	assert.InDeltaSlice(t, []float64{0.45, 0.5, 0.95, 0.975}, xs, 1e-9)
+	assert.InDeltaSlice(t, []float64{250, 0, 0, 1250}, ys, 1e-9)
+
+	trial.DowntimeByOperation = map[string]int64{"put": 450e6, "get": 1e6}
+	xs, _ = around()
+	assert.InDeltaSlice(t, []float64{0.5, 0.7, 0.9, 1.1}, xs, 1e-9, "gets were served throughout")
+}
+
+func TestTimelineShadesNoOrdinaryWait(t *testing.T) {
+	run, trial := backlogRun()
+	trial.NoDowntime = true
+	c := plot.TimelineCharts(reporttest.NewReport(run))[0]
+	assert.Empty(t, c.Outages)
+	assert.Equal(t, "After node 1 was killed, there was no downtime.", c.Takeaway)
+}
+
+func TestDetailsDoNotRepeatTheTimeline(t *testing.T) {
+	run, _ := backlogRun()
+	page := reporttest.RenderHTML(t, reporttest.NewReport(run))
+	assert.Equal(t, 1, strings.Count(page, "<h3>Throughput over time"))
+	assert.Contains(t, page, "<h3>Latency over time")
 }
