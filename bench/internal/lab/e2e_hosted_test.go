@@ -309,6 +309,17 @@ func TestNodesThatIgnoreTheEmulatedDiskFail(t *testing.T) {
 	assert.NotContains(t, run.Trials[0].Counters, "wal_fsyncs")
 }
 
+func TestLoadDoesNotWaitForFsyncsThatNeverCome(t *testing.T) {
+	useHostedTargets(t)
+	const fixed = "target: buggy, bug: no-sync, topology: simulated, cores: 0, disk-delay-p99: 5ms"
+	run, _, _ := tryExecute(t, hostedExperiment(fixed, ""), func(o *options) {
+		o.experiment.Measure.WarmupRange = experiment.AnyLength()
+	})
+	require.NotEmpty(t, run.Trials)
+	assert.Equal(t, warning.NoFsyncs.New().String(), run.Trials[0].Problem)
+	assert.Less(t, run.Trials[0].LoadS, 5.0, "in virtual time")
+}
+
 // A catch-up that takes no virtual time has no utilization, and a follower that has missed nothing has no catch-up.
 func TestFollowerThatMissedNothingWasNotBehind(t *testing.T) {
 	useHostedTargets(t)

@@ -39,7 +39,8 @@ type setbackSource struct {
 	node *cluster.Node
 	// read returns the number of setbacks since the node started, and the time that has depended on them.
 	read func(*driver.Observation) (count uint64, affected time.Duration)
-	// alwaysMatters replaces that time by all of the load's.
+	// alwaysMatters replaces that time by all of the load's, from the first setback on. A hosted node may
+	// never have one, however long the load waits.
 	alwaysMatters bool
 }
 
@@ -145,7 +146,7 @@ func (m *setbackMonitor) run(ctx context.Context) {
 			count, affected := source.read(statuses[source.node])
 			m.setbacks[i].Count = count - countBefore
 			m.setbacks[i].Share = float64(affected-affectedBefore) / float64(time.Since(began))
-			if source.alwaysMatters {
+			if source.alwaysMatters && m.setbacks[i].Count > 0 {
 				m.setbacks[i].Share = 1
 			}
 		}
