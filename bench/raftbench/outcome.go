@@ -45,20 +45,24 @@ func checkViolations(run *results.Run) error {
 }
 
 // checkOutcome returns an error unless a run that has ended normally achieved the purpose of its study.
-// With verify, it must also have checked a history, and have compared the replicas in each trial that has any
-// and has not failed.
+// With verify, it must also have a history, have checked all of them, and have compared the replicas in each trial
+// that has any and has not failed.
 func checkOutcome(r *report.Report, verify bool) error {
 	trials := r.Run.TrialsOf("", results.TrialMeasured)
 	hasOperations := func(t *results.Trial) bool { return t.Operations > 0 }
-	hasHistory := func(t *results.Trial) bool { return t.Histories != nil && t.Histories.Keys > t.Histories.Inconclusive }
+	hasHistory := func(t *results.Trial) bool { return t.Histories != nil && t.Histories.Keys > 0 }
 	if verify && slices.ContainsFunc(trials, hasOperations) && !slices.ContainsFunc(trials, hasHistory) {
-		return study.Exitf(study.ExitInconclusive, "--verify could not check any history: the check timed out, "+
-			"or no operation used a sampled key; the report has the details")
+		return study.Exitf(study.ExitInconclusive,
+			"--verify could not check any history, because no sampled key had two operations; use fewer --keys")
 	}
 	if err := all.For(r.Run).Outcome(r); err != nil {
 		return err
 	}
 	for _, t := range trials {
+		if h := t.Histories; h != nil && h.Inconclusive > 0 {
+			return study.Exitf(study.ExitInconclusive, "%s: --verify could not check %d of %d histories; "+
+				"the report has the details", r.Run.TrialName(t), h.Inconclusive, h.Keys)
+		}
 		if t.Replicas.IsInconclusive() && t.Outcome != results.OutcomeFailed {
 			return study.Exitf(study.ExitInconclusive,
 				"%s: --verify could not compare any two replicas; the report has the details", r.Run.TrialName(t))

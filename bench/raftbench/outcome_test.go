@@ -95,9 +95,9 @@ func TestErrorsDuringAFaultAreNoFailure(t *testing.T) {
 	}
 }
 
-// With --verify, at least one history must have been checked.
+// With --verify, every history must have been checked.
 func TestExitCodeOfVerify(t *testing.T) {
-	for inconclusive, want := range map[int]int{1: exitDone, 2: exitInconclusive} {
+	for inconclusive, want := range map[int]int{0: exitDone, 1: exitInconclusive, 2: exitInconclusive} {
 		trial := fakeTrial("v01", 1, 5)
 		trial.Histories = &results.HistoryCheck{Keys: 2, Inconclusive: inconclusive}
 		run := &results.Run{

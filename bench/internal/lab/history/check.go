@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/anishathalye/porcupine"
@@ -25,12 +26,12 @@ type Result struct {
 	UnknownOutcomes int
 	// Violations holds the indexes of the histories that are not linearizable.
 	Violations []int
-	// TimedOut holds the indexes of the histories that could not be checked in time.
-	TimedOut []int
+	// Undecided holds the indexes of the histories whose search ran out of time or memory.
+	Undecided []int
 }
 
-// Check checks each history for linearizability. It searches only if the revisions do not give a valid order.
-// The timeout applies to all searches together.
+// Check checks each history for linearizability. It searches only if neither the revisions nor the values decide
+// a history, as when values repeat. The timeout applies to all searches together.
 func Check(histories []load.History, timeout time.Duration) Result {
 	var r Result
 	deadline := time.Now().Add(timeout)
@@ -46,24 +47,28 @@ func Check(histories []load.History, timeout time.Duration) Result {
 			}
 		}
 
-		operations := toOperations(h)
-		if followsRevisions(operations) {
-			continue
-		}
-		remaining := time.Until(deadline)
-		if remaining <= 0 { // Porcupine would take 0 to mean no timeout
-			r.TimedOut = append(r.TimedOut, i)
-			continue
-		}
-		switch porcupine.CheckOperationsTimeout(model, operations, remaining) {
+		switch decide(toOperations(h), time.Until(deadline)) {
 		case porcupine.Illegal:
 			r.Violations = append(r.Violations, i)
 		case porcupine.Unknown:
-			r.TimedOut = append(r.TimedOut, i)
+			r.Undecided = append(r.Undecided, i)
 		case porcupine.Ok:
 		}
 	}
 	return r
+}
+
+// decide checks one history. The timeout applies only to the search.
+func decide(operations []porcupine.Operation, timeout time.Duration) porcupine.CheckResult {
+	lacksRevision := func(op porcupine.Operation) bool { return op.Input.(load.Access).Revision == load.NoRevision }
+	hasRevisions := !slices.ContainsFunc(operations, lacksRevision)
+	switch {
+	case hasRevisions && followsRevisions(operations), !hasRevisions && followsValues(operations):
+		return porcupine.Ok
+	case hasRevisions && contradictsRevisions(operations), contradictsValues(operations):
+		return porcupine.Illegal
+	}
+	return search(operations, timeout)
 }
 
 // BreakTies modifies histories from virtual time, where a client calls an operation at the very instant
@@ -79,9 +84,9 @@ func BreakTies(histories []load.History) {
 }
 
 // Visualize writes Porcupine's visualization of a history to w: an HTML page that shows the longest
-// linearizable prefixes found within five seconds. It returns any error from writing the page.
+// linearizable prefixes that a bounded search finds. It returns any error from writing the page.
 func Visualize(w io.Writer, h load.History) error {
-	_, info := porcupine.CheckOperationsVerbose(model, toOperations(h), visualizeTimeout)
+	_, info := porcupine.CheckOperationsVerbose(new(stepBudget).limit(model), toOperations(h), visualizeTimeout)
 	return porcupine.Visualize(model, info, w)
 }
 

@@ -4,11 +4,15 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"math"
 	"math/rand/v2"
+	"runtime"
+	"slices"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/anishathalye/porcupine"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
@@ -121,7 +125,7 @@ func TestCheckDetectsFaults(t *testing.T) {
 			r := Check(histories, checkTimeout)
 			require.Equal(t, 8, r.Keys, "result: %+v", r)
 			require.GreaterOrEqual(t, r.Operations, 50, "result: %+v", r)
-			require.Empty(t, r.TimedOut)
+			require.Empty(t, r.Undecided)
 
 			wantViolations := fault != noFault && fault != lostResponse
 			assert.Equal(t, wantViolations, len(r.Violations) > 0, "%d of %d keys have violations", len(r.Violations), r.Keys)
@@ -226,7 +230,7 @@ func TestModel(t *testing.T) {
 			}
 			r := Check([]load.History{h}, checkTimeout)
 			require.Equal(t, c.wantViolation, len(r.Violations) > 0, "result: %+v", r)
-			require.Empty(t, r.TimedOut)
+			require.Empty(t, r.Undecided)
 		})
 	}
 }
@@ -259,20 +263,123 @@ func TestSingleOperation(t *testing.T) {
 	require.Zero(t, r.Operations)
 }
 
-// Histories that there is no time to check are reported as timed out, not as linearizable.
-func TestCheckTimeout(t *testing.T) {
-	r := Check(record(t, staleRead, 1), 0)
-	require.NotEmpty(t, r.TimedOut)
-	require.Empty(t, r.Violations)
+// withoutRevisions returns the histories that a store without revisions would have given.
+func withoutRevisions(histories []load.History) []load.History {
+	histories = slices.Clone(histories)
+	for i := range histories {
+		accesses := slices.Clone(histories[i].Accesses)
+		for j := range accesses {
+			accesses[j].Revision = load.NoRevision
+		}
+		histories[i].Accesses = accesses
+	}
+	return histories
+}
+
+// crowdedHistory returns a linearizable history in which about 100 operations overlap. Its puts write one of the given
+// number of values, and every tenth has no response.
+func crowdedHistory(values uint64) load.History {
+	random := rand.New(rand.NewPCG(1, 1))
+	h := load.History{TruncatedAt: load.Never}
+	var revision, value uint64
+	for i := range time.Duration(load.MaxAccesses) {
+		a := load.Access{Kind: load.Get, Call: i - time.Duration(random.IntN(100)), Return: i + 1 + i*37%100, Found: true}
+		if i == 0 || random.IntN(2) == 0 {
+			a.Kind = load.Put
+			a.Found = false
+			revision++
+			value = 1 + random.Uint64N(values)
+		}
+		a.Revision = revision
+		a.ValueHash = value
+		if a.Kind == load.Put && revision%10 == 0 {
+			a.Return = load.Never
+			a.Revision = 0
+		}
+		h.Accesses = append(h.Accesses, a)
+	}
+	return h
 }
 
 // With a timeout of 0, there is no search.
-func TestRevisionsProveAHistoryWithoutASearch(t *testing.T) {
-	for _, fault := range []string{noFault, lostResponse} {
-		r := Check(record(t, fault, 1), 0)
-		require.NotZero(t, r.Keys)
-		assert.Empty(t, r.TimedOut, fault)
+func TestCrowdedHistoriesNeedNoSearch(t *testing.T) {
+	correct := crowdedHistory(math.MaxInt64)
+	followedBy := func(a load.Access) load.History {
+		a.Call = 2 * load.MaxAccesses
+		a.Return = a.Call + 1
+		return load.History{TruncatedAt: load.Never, Accesses: append(slices.Clone(correct.Accesses), a)}
 	}
+	first := correct.Accesses[0]
+	histories := []load.History{
+		correct,
+		followedBy(load.Access{Kind: load.Get, Found: true, Revision: first.Revision, ValueHash: first.ValueHash}),
+		followedBy(load.Access{Kind: load.Put, Revision: first.Revision, ValueHash: 1}),
+	}
+	r := Check(histories, 0)
+	assert.Equal(t, []int{1, 2}, r.Violations)
+	assert.Empty(t, r.Undecided)
+
+	r = Check(withoutRevisions(histories), 0)
+	assert.Equal(t, []int{1}, r.Violations)
+	assert.Empty(t, r.Undecided)
+}
+
+// Only the memory ends the longer search, and neither may count as a pass or as a violation.
+func TestSearchIsBounded(t *testing.T) {
+	histories := withoutRevisions([]load.History{crowdedHistory(50)})
+	for _, timeout := range []time.Duration{0, time.Hour} {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		r := Check(histories, timeout)
+		runtime.ReadMemStats(&after)
+		assert.Equal(t, []int{0}, r.Undecided, timeout)
+		assert.Empty(t, r.Violations, timeout)
+		assert.Less(t, after.HeapSys-min(before.HeapSys, after.HeapSys), uint64(256<<20), timeout)
+	}
+}
+
+func TestShortcutsAgreeWithTheSearch(t *testing.T) {
+	testutil.ForSeeds(t, []uint64{1}, 20, func(t *testing.T, seed uint64) {
+		random := rand.New(rand.NewPCG(seed, 1))
+		verdicts := map[porcupine.CheckResult]int{}
+		for range 20_000 {
+			h := randomHistory(random)
+			for _, h := range append(withoutRevisions([]load.History{h}), h) {
+				operations := toOperations(h)
+				got := decide(operations, 0)
+				verdicts[got]++
+				if got != porcupine.Unknown {
+					require.Equal(t, porcupine.CheckOperations(model, operations), got == porcupine.Ok, "%+v", h.Accesses)
+				}
+			}
+		}
+		assert.Greater(t, min(verdicts[porcupine.Ok], verdicts[porcupine.Illegal]), verdicts[porcupine.Unknown], verdicts)
+	})
+}
+
+// randomHistory returns a few arbitrary operations, whose times, values and revisions often coincide.
+func randomHistory(random *rand.Rand) load.History {
+	h := load.History{TruncatedAt: load.Never}
+	for range 2 + random.IntN(6) {
+		a := load.Access{Kind: load.Put, Call: time.Duration(random.IntN(10)), Revision: 1 + random.Uint64N(4)}
+		a.Return = a.Call + time.Duration(random.IntN(6))
+		a.ValueHash = a.Revision + random.Uint64N(5)/4
+		switch random.IntN(12) {
+		case 0, 1:
+			a.Return = load.Never
+			a.Revision = 0
+		case 2:
+			a = load.Access{Kind: load.Get, Call: a.Call, Return: a.Return}
+		case 3:
+			a.ValueHash = 0
+			fallthrough
+		case 4, 5, 6, 7:
+			a.Kind = load.Get
+			a.Found = true
+		}
+		h.Accesses = append(h.Accesses, a)
+	}
+	return h
 }
 
 // The visualization of a violation shows every operation.

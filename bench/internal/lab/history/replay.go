@@ -48,3 +48,18 @@ func followsRevisions(operations []porcupine.Operation) bool {
 	}
 	return true
 }
+
+// contradictsRevisions reports whether the acknowledged puts and the gets of their revisions are invalid in the only
+// order that they can have, which proves that the history is not linearizable. False proves nothing.
+func contradictsRevisions(operations []porcupine.Operation) bool {
+	isAcknowledged := map[uint64]bool{0: true} // by revision; a key that does not exist has 0
+	for _, op := range operations {
+		if a := op.Input.(load.Access); a.Kind == load.Put && a.Return != load.Never {
+			isAcknowledged[a.Revision] = true
+		}
+	}
+	return !followsRevisions(slices.DeleteFunc(slices.Clone(operations), func(op porcupine.Operation) bool {
+		a := op.Input.(load.Access)
+		return a.Return == load.Never || !isAcknowledged[a.Revision]
+	}))
+}

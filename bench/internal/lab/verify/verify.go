@@ -94,13 +94,12 @@ func Histories(t *results.Trial, dir *rundir.Dir, measured *load.Measurement, ti
 		Keys:            result.Keys,
 		Operations:      result.Operations,
 		Indeterminate:   result.UnknownOutcomes,
-		Inconclusive:    len(result.TimedOut),
+		Inconclusive:    len(result.Undecided),
 		Nonlinearizable: len(result.Violations),
 	}
 	t.Histories = check
 	if check.Inconclusive > 0 {
-		t.Warnings.Add(warning.UncheckedHistories.New(
-			"unchecked", check.Inconclusive, "total", check.Keys, "timeout", timeout))
+		t.Warnings.Add(warning.UncheckedHistories.New("unchecked", check.Inconclusive, "total", check.Keys))
 	}
 
 	for i, index := range result.Violations {

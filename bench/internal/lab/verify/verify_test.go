@@ -156,12 +156,22 @@ func TestCheckHistories(t *testing.T) {
 		require.NoError(t, err, name)
 		require.NotZero(t, info.Size(), name)
 	}
-	// If the check times out, the trial gets a warning but no violation.
+	// Only a search shows that the get has read the first put of its value. Without the time for that, the trial gets
+	// a warning but no violation.
+	access := func(kind load.Kind, call, response time.Duration, value uint64) load.Access {
+		return load.Access{
+			Kind: kind, Call: call, Return: response, ValueHash: value, Found: kind == load.Get, Revision: load.NoRevision,
+		}
+	}
+	repeated := load.History{TruncatedAt: load.Never, Accesses: []load.Access{
+		access(load.Put, 1, 2, 1), access(load.Put, 3, 20, 1), access(load.Get, 4, 5, 1),
+		access(load.Put, 6, 7, 2), access(load.Get, 21, 22, 1),
+	}}
 	trial = results.Trial{Outcome: results.OutcomeOK}
-	Histories(&trial, dir, measured, 0)
+	Histories(&trial, dir, &load.Measurement{Histories: []load.History{fine, repeated}}, 0)
 	assert.Equal(t, results.OutcomeOK, trial.Outcome)
-	assert.Equal(t, 1, trial.Histories.Inconclusive, "the valid one needs no search")
-	assert.Regexp(t, "^1 of 2 histories could not be checked", trial.Warnings.String())
+	assert.Equal(t, 1, trial.Histories.Inconclusive)
+	assert.Regexp(t, "^1 of 2 histories have too many possible orders", trial.Warnings.String())
 
 	// A violation is reported even if its history cannot be saved.
 	require.NoError(t, os.RemoveAll(dir.Path))

@@ -216,25 +216,22 @@ func ReadBackCheck(trials []results.Trial) string {
 		phrase.Count(verified), phrase.Count(acknowledged)) + exception
 }
 
+// linearizabilityCheck says how many histories are linearizable. It returns "" if any could not be checked.
 func linearizabilityCheck(run *results.Run) string {
-	var histories, operations, indeterminate, timedOut int
+	var histories, operations, indeterminate, unchecked int
 	for _, t := range run.Trials {
 		if h := t.Histories; h != nil && !h.IsMostlyIndeterminate() {
 			histories += h.Keys
 			operations += h.Operations
 			indeterminate += h.Indeterminate
-			timedOut += h.Inconclusive
+			unchecked += h.Inconclusive
 		}
 	}
-	if histories <= timedOut {
+	if histories == 0 || unchecked > 0 {
 		return ""
 	}
-	text := fmt.Sprintf("Linearizability: %s per-key histories are linearizable (%s operations, %s indeterminate)",
-		phrase.Count(histories-timedOut), phrase.Count(operations), phrase.Count(indeterminate))
-	if timedOut > 0 {
-		text += fmt.Sprintf("; checking %d more timed out", timedOut)
-	}
-	return text + "."
+	return fmt.Sprintf("Linearizability: %s per-key histories are linearizable (%s operations, %s indeterminate).",
+		phrase.Count(histories), phrase.Count(operations), phrase.Count(indeterminate))
 }
 
 // replicaCheck says how many nodes had the same state. It returns "" if no two were compared.

@@ -26,7 +26,6 @@ func TestPassedChecks(t *testing.T) {
 		trial.Histories = &results.HistoryCheck{Keys: 64, Operations: 500, Indeterminate: 3}
 	}
 	r.Run.Trials[0].VerifiedKeys = 600
-	r.Run.Trials[0].Histories.Inconclusive = 2
 	last := &r.Run.Trials[len(r.Run.Trials)-1]
 	last.VerifiedKeys = 0
 	last.Unverified = "no node responds"
@@ -35,7 +34,7 @@ func TestPassedChecks(t *testing.T) {
 		for _, want := range []string{
 			"Read-back: 8.6k keys sampled (of 10k written), 0 lost.",
 			r.Run.TrialName(last) + ": acknowledged keys could not be read back: no node responds",
-			"638 per-key histories are linearizable (5k operations, 30 indeterminate); checking 2 more timed out.",
+			"640 per-key histories are linearizable (5k operations, 30 indeterminate).",
 		} {
 			assert.Contains(t, output, want, format)
 		}
@@ -45,10 +44,10 @@ func TestPassedChecks(t *testing.T) {
 		trial := &r.Run.Trials[i]
 		trial.VerifiedKeys = 0
 		trial.Unverified = "no node responds"
-		trial.Histories.Inconclusive = trial.Histories.Keys
 	}
+	last.Histories.Inconclusive = 1
 	all.Analyze(r)
-	assert.Empty(t, page.DescribePassedChecks(r), "no key was read back, and every history timed out")
+	assert.Empty(t, page.DescribePassedChecks(r), "no key was read back, and one history is unchecked")
 	assert.Contains(t, r.Summary.Warnings.Strings(),
 		"events=none, repetition 1 (and 9 other trials): acknowledged keys could not be read back: no node responds")
 

@@ -252,8 +252,9 @@ var wordings = []wording{
 	},
 	{kind: FollowerStalled, fact: "{{.error}}, unless it is receiving a snapshot, which may take minutes"},
 	{
-		kind: UncheckedHistories,
-		fact: "{{.unchecked}} of {{.total}} histories could not be checked within {{.timeout}}",
+		kind:   UncheckedHistories,
+		fact:   "{{.unchecked}} of {{.total}} histories have too many possible orders to be checked",
+		remedy: "use more keys, or values with at least 8 random bytes",
 	},
 	{kind: ProfileFailed, fact: "{{.profile}} profile of {{.process}}: {{.error}}"},
 
