@@ -25,6 +25,19 @@ func at(index uint64, hash string) replica {
 	}
 }
 
+// counting is a node whose hash belongs to the number of puts that it has applied, and not to its index.
+func counting(index, puts uint64, hash string) replica {
+	return func(ctx context.Context, elapsed time.Duration) (cluster.State, error) {
+		if ctx.Value(hashRequest{}) == nil {
+			return at(index, "")(ctx, elapsed)
+		}
+		return at(puts, hash)(ctx, elapsed)
+	}
+}
+
+// hashRequest marks the context of a request for a hash.
+type hashRequest struct{}
+
 func changes(before replica, when time.Duration, after replica) replica {
 	return func(ctx context.Context, elapsed time.Duration) (cluster.State, error) {
 		if elapsed < when {
@@ -58,10 +71,12 @@ func compare(t *testing.T, replicas ...replica) (trial results.Trial, hashes int
 		}
 		start := time.Now()
 		state := func(ctx context.Context, n *cluster.Node, withHash bool) (cluster.State, error) {
-			s, err := replicas[n.ID-1](ctx, time.Since(start))
 			if withHash {
 				count.Add(1)
-			} else {
+				ctx = context.WithValue(ctx, hashRequest{}, true)
+			}
+			s, err := replicas[n.ID-1](ctx, time.Since(start))
+			if !withHash {
 				s.Hash = nil
 			}
 			return s, err
@@ -74,6 +89,7 @@ func compare(t *testing.T, replicas ...replica) (trial results.Trial, hashes int
 
 func TestReplicas(t *testing.T) {
 	good := at(9, "a")
+	counted := counting(12, 9, "a")
 	all := results.ReplicaCheck{Index: 9, Compared: []uint64{1, 2, 3}}
 	diverged := results.ReplicaCheck{Index: 9, Compared: []uint64{1, 2, 3}, Diverged: true}
 	firstTwo := results.ReplicaCheck{Index: 9, Compared: []uint64{1, 2}, NotCompared: []uint64{3}}
@@ -102,9 +118,30 @@ func TestReplicas(t *testing.T) {
 		},
 		"one is repaired": {
 			replicas:  []replica{good, changes(at(9, "b"), time.Second, good), changes(at(5, "x"), time.Second, good)},
-			want:      results.ReplicaCheck{Index: 9, Compared: []uint64{1, 2}, NotCompared: []uint64{3}, Diverged: true},
-			violation: "61 on node 1, but 62 on node 2",
-			warning:   "node 3 was not compared",
+			want:      diverged,
+			violation: "61 on nodes 1 and 3, but 62 on node 2",
+		},
+		"one has lost puts that were overwritten": {
+			replicas:  []replica{counted, counted, counting(12, 7, "a")},
+			want:      diverged,
+			violation: "lost or repeated puts, because at the same applied index, the position of the state hash is 9 on",
+		},
+		"one catches up and has lost puts": {
+			replicas:  []replica{counted, counted, changes(at(5, "x"), 9*time.Second, counting(12, 7, "b"))},
+			want:      diverged,
+			violation: "is 9 on nodes 1 and 2, but 7 on node 3",
+		},
+		"both followers have lost puts": {
+			replicas:  []replica{counted, counting(12, 0, "b"), counting(12, 0, "b")},
+			want:      diverged,
+			violation: "is 9 on node 1, but 0 on nodes 2 and 3",
+		},
+		"one is still applying what it has queued": {
+			replicas: []replica{
+				counted, counted,
+				changes(counting(12, 7, "b"), 2*time.Second, changes(counting(12, 8, "c"), 6*time.Second, counted)),
+			},
+			want: all,
 		},
 		"one stays behind": {
 			replicas: []replica{good, good, at(5, "x")},
@@ -162,7 +199,12 @@ func assertOnly(t *testing.T, texts []string, want string) {
 	}
 }
 
-func TestWaitingForAReplicaHashesNothing(t *testing.T) {
-	_, hashes := compare(t, at(9, "a"), at(9, "a"), at(5, "x"))
-	assert.EqualValues(t, 2, hashes)
+func TestHashesAreRare(t *testing.T) {
+	good := counting(12, 9, "a")
+	_, hashes := compare(t, good, good, at(5, "x"))
+	assert.EqualValues(t, 2, hashes, "one stays behind")
+	_, hashes = compare(t, good, good, changes(at(5, "x"), time.Second, good))
+	assert.EqualValues(t, 3, hashes, "one catches up")
+	_, hashes = compare(t, good, good, counting(12, 7, "b"))
+	assert.LessOrEqual(t, hashes, int64(12), "one has lost puts")
 }
