@@ -28,7 +28,8 @@ type Host struct {
 	// Dial connects to one of Peers, or to a node that joins. It is safe for concurrent use.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 	// Sync takes as long as an fsync after a write of size bytes, and stores nothing. With storage=memory, and
-	// once the node has been killed, it returns at once. It is safe for concurrent use.
+	// once the node has been killed, it returns at once. It is safe for concurrent use. With an emulated disk, a put
+	// counts as durable only if a quorum has begun and completed a Sync between its call and its response.
 	Sync func(size int)
 
 	// Saved is nil at the node's first start. What StartNode leaves in it, such as a log in memory, is there again
@@ -73,7 +74,8 @@ type Status struct {
 // Hasher is an optional interface for a [Node]. Without it, --verify cannot compare the replicas.
 type Hasher interface {
 	// Hash returns a hash of the state machine, which must not be empty, and the position in the log that it belongs
-	// to. That may be an index, or the number of commands applied. Nodes at the same position must have the same hash.
+	// to. That may be an index, or the number of commands applied. Nodes at the same position must have the same hash,
+	// and those with the same Status.Applied must reach the same position.
 	Hash() (applied uint64, hash []byte)
 }
 

@@ -18,6 +18,8 @@ func (s *Samples) FindProblem(metric string, baseline *Samples) *answer.Problem 
 		return s.LimitProblem()
 	case s.Failed:
 		return s.ErrorProblem(answer.ProblemFailed)
+	case s.NotDurable:
+		return &answer.Problem{Kind: answer.ProblemNotDurable}
 	case s.Trials == 0:
 		return s.ErrorProblem(answer.ProblemUnmeasured)
 	case s.LacksByOverload(metric):

@@ -104,6 +104,7 @@ func newSamples(run *results.Run, v *results.Variant, failed map[string]string) 
 func (s *Samples) addAttempt(t *results.Trial, metrics []*results.Metric) {
 	s.Error = cmp.Or(s.Error, t.Problem)
 	s.Errors += t.Failed()
+	s.NotDurable = s.NotDurable || t.Fsyncs.HasFailed()
 	if t.Outcome == results.OutcomeFailed || t.Outcome == results.OutcomeInvalid {
 		s.UnusableTrials++
 	}

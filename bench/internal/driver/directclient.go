@@ -38,6 +38,8 @@ type response struct {
 	found bool
 	index uint64 // of the log entry of a put, or 0
 	err   error
+
+	wasSynced bool // by a quorum, when the node completed the put
 }
 
 func (c *directClient) Put(ctx context.Context, key, value []byte) error {
@@ -50,14 +52,19 @@ func (c *directClient) putEntry(ctx context.Context, key, value []byte) (index u
 	both := slices.Concat(key, value) // the node may retain them
 	key, value = both[:len(key):len(key)], both[len(key):]
 	put := func(n *hostedNode) (r response) {
+		called := c.nodes.fsyncs.now() // on the node, because the client's delay would hide a late Sync
 		if transporter, ok := n.node.(target.Transporter); ok {
 			r.index, r.err = transporter.PutEntry(ctx, key, value)
 		} else {
 			r.err = n.node.Put(ctx, key, value)
 		}
+		r.wasSynced = c.nodes.fsyncs.hasQuorumSince(called)
 		return r
 	}
 	r := c.call(ctx, put, wasNotExecuted)
+	if r.err == nil {
+		c.nodes.fsyncs.count(r.wasSynced)
+	}
 	return r.index, r.err
 }
 

@@ -29,6 +29,7 @@ type hostedBackend struct{ system *target.System }
 
 func (b hostedBackend) Start(ctx context.Context, cfg StartConfig) (*Servers, error) {
 	nodes := &hostedNodes{start: b.system.StartNode, settings: cfg.Settings, initial: cfg.Cluster.Nodes}
+	nodes.fsyncs = newFsyncLedger(nodes.initial)
 	cfg.Cluster.StartHosted = nodes.startNode
 	c, err := cluster.Start(ctx, cfg.Cluster)
 	if err != nil {
@@ -39,6 +40,7 @@ func (b hostedBackend) Start(ctx context.Context, cfg StartConfig) (*Servers, er
 	}
 
 	s := &Servers{Cluster: c, Observe: nodes.observe, Direct: newDirectClient(nodes, cfg.Cluster.Meter.NewCPU(0))}
+	s.Fsyncs = nodes.fsyncs.result
 	first := nodes.latest(1).node
 	if _, canHash := first.(target.Hasher); canHash {
 		s.State = nodes.state
@@ -71,6 +73,7 @@ type hostedNodes struct {
 	start    func(*target.Host) (target.Node, error)
 	settings any
 	initial  int // the number of nodes that form the cluster
+	fsyncs   *fsyncLedger
 
 	mu  sync.Mutex                    // orders the changes of all
 	all atomic.Pointer[[]*hostedNode] // the latest of each ID minus 1, or nil; every request reads it
@@ -115,7 +118,7 @@ func (ns *hostedNodes) startNode(h *host.Host, dir string) (cluster.Hosted, erro
 	messages := newRecorder(h)
 	machine := &target.Host{
 		ID: h.ID(), Peers: h.Peers(), Joins: h.Joins(), Settings: ns.settings,
-		Listener: h.Listener(), Dial: h.Dial, Sync: recordedSync(h, messages), Dir: dir,
+		Listener: h.Listener(), Dial: h.Dial, Sync: ns.fsyncs.attach(h, recordedSync(h, messages)), Dir: dir,
 	}
 	if previous := ns.latest(h.ID()); previous != nil {
 		machine.Saved = previous.saved

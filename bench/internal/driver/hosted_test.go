@@ -331,6 +331,33 @@ func TestDirectClientRepeatsOnlyGets(t *testing.T) {
 	})
 }
 
+// slowNode takes a second for each request.
+type slowNode struct{ scriptedNode }
+
+func (n slowNode) Put(ctx context.Context, key, value []byte) error {
+	defer time.Sleep(time.Second)
+	return n.scriptedNode.Put(ctx, key, value)
+}
+
+// The leader may have replicated the put before it was killed.
+func TestDirectClientDoesNotRepeatAPutAfterAKill(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var sc script
+		sc.leader.Store(1)
+		s, err := startHosted(t, target.System{Name: "slow", StartNode: func(h *target.Host) (target.Node, error) {
+			return slowNode{scriptedNode{script: &sc, id: h.ID}}, nil
+		}}, cluster.Config{})
+		require.NoError(t, err)
+		time.AfterFunc(time.Second/2, func() {
+			assert.NoError(t, s.Cluster.Node(1).Kill())
+			sc.leader.Store(2)
+		})
+		assert.ErrorIs(t, s.Direct.Put(t.Context(), nil, nil), host.ErrReset)
+		time.Sleep(time.Minute)
+		assert.Equal(t, []int{1}, sc.requests)
+	})
+}
+
 func TestRestartKeepsSavedAndDir(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sc := script{stopTime: time.Second}

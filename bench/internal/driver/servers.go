@@ -9,6 +9,7 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/driver/kube"
+	"raftlab/bench/internal/results"
 	"raftlab/bench/target"
 )
 
@@ -46,6 +47,8 @@ type Servers struct {
 	Transport TransportFunc
 	// Direct calls hosted nodes, and is nil for all others; see [Support.Hosted].
 	Direct target.Client
+	// Fsyncs returns the check of all puts so far. It is nil unless the nodes are hosted.
+	Fsyncs func() results.FsyncCheck
 }
 
 // Start starts the servers of the target or, in the external topology, attaches to those at

@@ -72,6 +72,9 @@ func startBuggyNode(h *target.Host) (target.Node, error) {
 		settings.Leader = 0
 	case "no-sync":
 		h.Sync = func(int) {}
+	case "late-sync":
+		sync := h.Sync
+		h.Sync = func(size int) { go sync(size) }
 	case "other-leader":
 		log.Print("error injection is off")
 		settings.Leader = 2
@@ -297,7 +300,7 @@ func TestNodesThatIgnoreTheEmulatedDiskFail(t *testing.T) {
 	useHostedTargets(t)
 	trial, _ := measureBug(t, "simulated", "no-sync", "")
 	assert.Equal(t, results.OutcomeFailed, trial.Outcome)
-	assert.Equal(t, warning.NoFsyncs.New().String(), trial.Problem)
+	assert.Contains(t, trial.Problem, warning.NoFsyncs.New().String())
 	trial, _ = measureBug(t, "simulated", "no-sync", ", op: get, client-delay: 1ms")
 	assert.Equal(t, results.OutcomeOK, trial.Outcome)
 
@@ -307,6 +310,29 @@ func TestNodesThatIgnoreTheEmulatedDiskFail(t *testing.T) {
 	require.NoError(t, err, "the nodes may use a real disk")
 	assert.Equal(t, results.OutcomeOK, run.Trials[0].Outcome)
 	assert.NotContains(t, run.Trials[0].Counters, "wal_fsyncs")
+	assert.Nil(t, run.Trials[0].Fsyncs)
+}
+
+func TestPutsThatAreNotDurable(t *testing.T) {
+	useHostedTargets(t)
+	const fact = "puts were acknowledged before a quorum had synced them"
+	for _, topology := range testutil.FewIfShort(t, []string{"simulated", "in-process"}) {
+		source := hostedExperiment("target: buggy, "+topologySettings(topology), "bug: [none, late-sync]")
+		source = strings.Replace(source, "disk-delay: 1ms", "disk-delay: 20ms", 1)
+		for _, isVerified := range []bool{false, true} {
+			run, _, err := tryExecute(t, source, func(o *options) { o.Verify = isVerified })
+			require.NoError(t, err)
+			correct := run.TrialsOf("v01", results.TrialMeasured)[0]
+			assert.Positive(t, correct.Fsyncs.Puts)
+			assert.Zero(t, correct.Fsyncs.Unsynced)
+
+			late := run.TrialsOf("v02", results.TrialMeasured)[0]
+			assert.True(t, late.Fsyncs.HasFailed())
+			assert.Equal(t, !isVerified, late.Warnings.Has(warning.NotDurable))
+			assert.Equal(t, !isVerified, late.Outcome == results.OutcomeOK, late.Problem)
+			assert.Equal(t, isVerified, strings.Contains(strings.Join(run.Violations(), "\n"), fact))
+		}
+	}
 }
 
 func TestLoadDoesNotWaitForFsyncsThatNeverCome(t *testing.T) {

@@ -13,9 +13,23 @@ type CheckResult struct {
 	// Replicas is the result of comparing the replicas (--verify). It is nil if there was nothing to
 	// compare, because the cluster has a single node or the target has no state hash.
 	Replicas *ReplicaCheck `json:"replicas,omitempty"`
+	// Fsyncs is the result of checking that puts are durable. It is nil unless the load writes to hosted nodes
+	// with an emulated disk.
+	Fsyncs *FsyncCheck `json:"fsyncs,omitempty"`
 	// Violations lists the consistency violations that any of these checks found.
 	Violations []string `json:"violations,omitempty"`
 }
+
+// FsyncCheck is the result of comparing the puts of hosted nodes with their calls of Sync.
+type FsyncCheck struct {
+	// Puts is the number of acknowledged puts, including those of the preload and the warm-up.
+	Puts uint64 `json:"puts"`
+	// Unsynced is the number of these for which no quorum had begun and completed a Sync since their call.
+	Unsynced uint64 `json:"unsynced,omitempty"`
+}
+
+// HasFailed reports whether any put was acknowledged before it was durable. c may be nil.
+func (c *FsyncCheck) HasFailed() bool { return c != nil && c.Unsynced > 0 }
 
 // ReplicaCheck is the result of comparing the state hashes of the running nodes (--verify).
 type ReplicaCheck struct {
@@ -25,7 +39,7 @@ type ReplicaCheck struct {
 	Compared []uint64 `json:"compared,omitempty"`
 	// NotCompared holds the IDs of the other running nodes.
 	NotCompared []uint64 `json:"not_compared,omitempty"`
-	// Diverged reports that the hashes differ.
+	// Diverged reports that the hashes differ, or the positions that they belong to.
 	Diverged bool `json:"diverged,omitempty"`
 }
 
@@ -40,7 +54,7 @@ type HistoryCheck struct {
 	Operations int `json:"operations"`
 	// Indeterminate is the number of these operations whose outcome is unknown.
 	Indeterminate int `json:"indeterminate"`
-	// Inconclusive is the number of histories for which the checker timed out.
+	// Inconclusive is the number of histories for which the checker ran out of time or memory.
 	Inconclusive int `json:"inconclusive,omitempty"`
 	// Nonlinearizable is the number of histories that are not linearizable.
 	Nonlinearizable int `json:"nonlinearizable,omitempty"`

@@ -38,6 +38,8 @@ const (
 	// ProblemLimit means that the variant stalls, leaves a follower behind or rejects the values. Limit
 	// says which.
 	ProblemLimit ProblemKind = "limit"
+	// ProblemNotDurable means that the variant acknowledges puts before a quorum has synced them.
+	ProblemNotDurable ProblemKind = "not-durable"
 	// ProblemUnmeasured means that the variant has no valid trial, because the run was interrupted
 	// or the load generator fell behind. Error may say why.
 	ProblemUnmeasured ProblemKind = "unmeasured"

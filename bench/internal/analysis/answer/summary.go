@@ -67,6 +67,8 @@ type VariantSummary struct {
 	Trials int `json:"trials"`
 	// Failed reports whether the run gave up on the variant; see [results.Run.FailedVariants].
 	Failed bool `json:"failed"`
+	// NotDurable reports that some trial has acknowledged a put before a quorum had synced it.
+	NotDurable bool `json:"not_durable,omitempty"`
 	// Overloaded reports whether at least half of the valid trials were; see [results.Trial.Overloaded].
 	Overloaded bool `json:"overloaded,omitempty"`
 	// OutOfClients is the same for [results.Trial.OutOfClients]. If it is set, Overloaded is not about the cluster.
@@ -138,6 +140,9 @@ const StatusOverloaded = "overloaded"
 // StatusOutOfClients replaces StatusOverloaded with [VariantSummary.OutOfClients].
 const StatusOutOfClients = "out of clients"
 
+// StatusNotDurable is the label of a variant with [VariantSummary.NotDurable].
+const StatusNotDurable = "not durable"
+
 // MissesRate reports whether the variant does not keep up with its rate, because of the cluster or the clients.
 func (v *VariantSummary) MissesRate() bool { return v.Overloaded || v.OutOfClients }
 
@@ -147,12 +152,14 @@ func (v *VariantSummary) NeedsAllCPU() bool {
 	return !v.MissesRate() && v.Metrics[results.MetricMaxLatency].Optimistic
 }
 
-// Status returns [StatusOK], [StatusOverloaded], [StatusOutOfClients], "failed", or "unmeasured" for a variant
-// that has no valid trial although it has not failed.
+// Status returns [StatusOK], [StatusOverloaded], [StatusOutOfClients], [StatusNotDurable], "failed", or "unmeasured"
+// for a variant that has no valid trial although it has not failed.
 func (v *VariantSummary) Status() string {
 	switch {
 	case v.Failed:
 		return "failed"
+	case v.NotDurable:
+		return StatusNotDurable
 	case v.Trials == 0:
 		return "unmeasured"
 	case v.OutOfClients:

@@ -24,6 +24,22 @@ func TestFollowerInDoubt(t *testing.T) {
 	}
 }
 
+// One put that was not durable suffices, however fast the variant is, and even if it is the baseline.
+func TestVariantThatIsNotDurableIsNeverAdvised(t *testing.T) {
+	fast := runtest.Scaled(2, runtest.Quiet)
+	for id, throughputs := range map[string]runtest.Throughputs{
+		"v01": {"a=1": fast, "a=2": runtest.Quiet},
+		"v02": {"a=1": runtest.Quiet, "a=2": fast},
+	} {
+		run := runtest.Comparison(throughputs)
+		runtest.TrialsOf(run, id)[1].Fsyncs = &results.FsyncCheck{Puts: 1000, Unsynced: 1}
+		result := runtest.FirstResult(run)
+		assert.Equal(t, answer.Failed, result.Row(id).Advice, id)
+		assert.Equal(t, answer.ProblemNotDurable, result.Row(id).Problem.Kind, id)
+		assert.NotEqual(t, id, result.Best)
+	}
+}
+
 // A window can end before a follower has received its snapshot, or has returned from a fault.
 func TestUnfinishedCatchUp(t *testing.T) {
 	for _, tt := range []struct {

@@ -96,6 +96,8 @@ func (v variant) problem() string {
 	switch {
 	case v.Failed:
 		return phrase.Join(": ", "failed", reason)
+	case v.NotDurable:
+		return "puts that are " + answer.StatusNotDurable
 	case v.Trials == 0:
 		return phrase.Join(": ", "no valid trial", reason)
 	case v.OutOfClients:

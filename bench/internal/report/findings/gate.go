@@ -156,7 +156,8 @@ func formatGateRow(row *answer.GateRow) string {
 // formatGateProblem describes the problem of a row, and names the variant if the problem is its own.
 func formatGateProblem(row *answer.GateRow) string {
 	switch row.Problem.Kind {
-	case answer.ProblemFailed, answer.ProblemFailedTrials, answer.ProblemLimit, answer.ProblemOverloaded:
+	case answer.ProblemFailed, answer.ProblemFailedTrials, answer.ProblemLimit, answer.ProblemOverloaded,
+		answer.ProblemNotDurable:
 		return phrase.Join(" ", row.Name, phrase.Problem(&row.Comparison)) // they start with a verb
 	case answer.ProblemErrorRate, answer.ProblemPercentileFailed, answer.ProblemSlowStarts:
 		return phrase.Join(": ", row.Name, phrase.Problem(&row.Comparison))

@@ -28,6 +28,8 @@ func DescribeProblem(c *answer.Comparison) (summary, detail string) {
 		return "failed", p.Error
 	case answer.ProblemLimit:
 		return Limit(p.Limit, 1), p.Error
+	case answer.ProblemNotDurable:
+		return "is " + answer.StatusNotDurable, "it acknowledges puts before a quorum has synced them"
 	case answer.ProblemUnmeasured:
 		return "no valid trials", p.Error
 	case answer.ProblemOverloaded:

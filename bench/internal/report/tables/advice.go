@@ -52,6 +52,8 @@ func AdviceCell(r *report.Report, v *answer.VariantSummary) Cell {
 // FailureCell returns the word for a row whose advice is [answer.Failed].
 func FailureCell(row *answer.Row) Cell {
 	switch {
+	case row.Problem.Kind == answer.ProblemNotDurable:
+		return Cell{Text: answer.StatusNotDurable, Tone: doc.Bad}
 	case row.Problem.OutOfClients:
 		return Cell{Text: answer.StatusOutOfClients, Tone: doc.Bad}
 	case row.Problem.Kind == answer.ProblemOverloaded:

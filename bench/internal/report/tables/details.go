@@ -128,7 +128,7 @@ func Legend(r *report.Report) []doc.Property {
 
 // annotation returns the small print below a variant's name on the page.
 func annotation(v *answer.VariantSummary) string {
-	if v.Limit == nil && (v.Failed || v.MissesRate()) { // a limit has a column of its own
+	if v.Limit == nil && (v.Failed || v.NotDurable || v.MissesRate()) { // a limit has a column of its own
 		return v.Status()
 	}
 	return ""

@@ -19,6 +19,7 @@ const (
 	Indeterminate       Kind = "indeterminate"
 	LeaderChanged       Kind = "leader-changed"
 
+	NotDurable         Kind = "not-durable"
 	NotRecovered       Kind = "not-recovered"
 	EventsFailed       Kind = "events-failed"
 	NotCaughtUp        Kind = "not-caught-up"
@@ -87,6 +88,13 @@ type wording struct {
 // wordings has an entry for each kind. The most serious come first, because a terminal shows only
 // the first few warnings.
 var wordings = []wording{
+	// The lab records this with a trial, whose speed then proves nothing.
+	{
+		kind:   NotDurable,
+		fact:   "{{.example}} puts were acknowledged before a quorum had synced them",
+		remedy: "let each node wait for Host.Sync before it responds",
+	},
+
 	// The analysis finds these in the trials of a run.
 	{kind: TrialFailed, fact: "the trial failed: {{.problem}}"},
 	{

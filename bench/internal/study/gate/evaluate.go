@@ -173,6 +173,9 @@ func (e *evaluator) applyFailures(row *answer.GateRow, v, baseline *analysis.Sam
 		e.level)
 	mayFailTooOften := extraErrors.Hi > e.limit
 	switch {
+	case v.NotDurable && !baseline.NotDurable:
+		row.Status = answer.GateRegression
+		row.Problem = &answer.Problem{Kind: answer.ProblemNotDurable}
 	case v.NeverWorked() && baseline.NeverWorked():
 		row.Problem = v.ErrorProblem(answer.ProblemBothFailed)
 	case baseline.NeverWorked():

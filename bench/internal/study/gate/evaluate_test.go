@@ -154,6 +154,18 @@ func TestGateViolations(t *testing.T) {
 	}
 }
 
+func TestBuildThatIsNotDurableFailsTheGate(t *testing.T) {
+	run := runtest.TwoBuilds(runtest.OneLoad(quiet), runtest.OneLoad(runtest.Scaled(2, quiet)))
+	unsynced := &results.FsyncCheck{Puts: 1000, Unsynced: 1}
+	runtest.TrialsOf(run, "v01-new")[0].Fsyncs = unsynced
+	g := evaluate(run, 0.05)
+	assert.Equal(t, answer.GateRegression, g.Status)
+	assert.Equal(t, answer.ProblemNotDurable, g.Rows[0].Problem.Kind)
+
+	runtest.TrialsOf(run, "v01-old")[0].Fsyncs = unsynced
+	assert.Equal(t, answer.GatePassed, evaluate(run, 0.05).Status, "neither build is durable")
+}
+
 // A violation of the old build under one load does not excuse the new build under another.
 func TestGateViolationsByLoad(t *testing.T) {
 	run := runtest.TwoBuilds(runtest.TwoLoads(quiet, quiet), runtest.TwoLoads(quiet, quiet))
