@@ -338,6 +338,18 @@ func TestCrashEndsTheScreening(t *testing.T) {
 	assert.EqualError(t, err, "--explain needs code that runs with topology=simulated")
 }
 
+func TestCodeThatIsNotDurableEndsTheScreening(t *testing.T) {
+	l := &labtest.Lab{Complete: func(_ lab.Job, trial *results.Trial) {
+		trial.Fsyncs = &results.FsyncCheck{Puts: 1000, Unsynced: 1}
+	}}
+	execute := func(_ context.Context, round *study.Runner) error {
+		l.Run(t, round)
+		return nil
+	}
+	_, err := explain.Screen(t.Context(), system{}.load(t), execute, func(string) {})
+	assert.ErrorContains(t, err, "only once a quorum has synced it")
+}
+
 // The catch-up of a single trial varies with its elections, so it may seem to gain from cores that it does not use.
 func TestIdleCatchUpIsNotCPUBound(t *testing.T) {
 	for busy, isCPUBound := range map[float64]bool{0.01: false, 0.9: true} {

@@ -32,6 +32,8 @@ var (
 	errNothingMeasured = errors.New("nothing was measured")
 	// errCrashed need not say why, because the trial has been announced, and is in the report.
 	errCrashed = errors.New("--explain needs code that runs with topology=simulated")
+	// errNotDurable spares a screening whose variants could not be advised.
+	errNotDurable = errors.New("--explain needs code that acknowledges a put only once a quorum has synced it")
 )
 
 // Executor carries out one round of a screening, as [study.Runner.Execute] does.
@@ -209,6 +211,8 @@ func (s *screening) measureBaseline(ctx context.Context) error {
 	case errors.Is(err, lab.ErrAllFailed): // the best reason to look for a change
 	case err != nil:
 		return err
+	case t.Fsyncs.HasFailed():
+		return errNotDurable
 	case t.Operations == 0 && t.Limit == nil:
 		return fmt.Errorf("%w: %s", errNothingMeasured, t.Problem)
 	}
