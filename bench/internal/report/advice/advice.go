@@ -147,6 +147,8 @@ func WhyUndecided(r *report.Report, result *answer.Result) string {
 		repetitions = min(repetitions, r.Variant(j.Variant).Metrics[result.Metric].N)
 	}
 	switch {
+	case len(result.With(answer.Failed)) == len(result.Rows):
+		return "every variant is excluded"
 	case result.Warning() != nil:
 		return result.Warning().String()
 	case repetitions < result.MinRepetitions:

@@ -39,6 +39,8 @@ func failures(r *report.Report, withOverloads bool) []string {
 			case v.Limit != nil: // a result, which the conclusion and the table state
 			case v.Failed:
 				lines = append(lines, phrase.Join(": ", name+" failed", v.Error))
+			case v.NotDurable:
+				lines = append(lines, name+" "+phrase.NotDurable+", so its speed proves nothing")
 			case v.MissesRate():
 				if withOverloads {
 					lines = append(lines, name+" "+phrase.Overload(v))

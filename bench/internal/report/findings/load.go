@@ -115,6 +115,8 @@ func (m measurement) failure(v *answer.VariantSummary) string {
 	switch {
 	case v.Limit.IsAboutFollower():
 		subject = "The cluster " + phrase.Limit(v.Limit, 1)
+	case v.NotDurable && !v.Failed:
+		return "The store " + phrase.NotDurable + ", so its speed proves nothing."
 	case v.MissesRate() && !v.Failed:
 		return phrase.RateLimit(v) + ": " + phrase.AchievedRate(v) + "."
 	}

@@ -78,6 +78,8 @@ func formatStoreCell(value string, v *answer.VariantSummary, c *answer.Compariso
 	switch {
 	case v.Failed:
 		return "failed"
+	case v.NotDurable:
+		return phrase.Aside(cmp.Or(value, doc.Missing), answer.StatusNotDurable)
 	case c == nil || value == "":
 		return cmp.Or(value, doc.Missing)
 	case c.Verdict == stats.Equivalent:

@@ -12,6 +12,9 @@ import (
 	"raftlab/kv/setting"
 )
 
+// NotDurable is the predicate of a sentence about a variant with [answer.VariantSummary.NotDurable].
+const NotDurable = "is " + answer.StatusNotDurable
+
 // Problem describes the problem of a comparison, which must have one.
 func Problem(c *answer.Comparison) string {
 	summary, detail := DescribeProblem(c)
@@ -29,7 +32,7 @@ func DescribeProblem(c *answer.Comparison) (summary, detail string) {
 	case answer.ProblemLimit:
 		return Limit(p.Limit, 1), p.Error
 	case answer.ProblemNotDurable:
-		return "is " + answer.StatusNotDurable, "it acknowledges puts before a quorum has synced them"
+		return NotDurable, "it acknowledges puts before a quorum has synced them"
 	case answer.ProblemUnmeasured:
 		return "no valid trials", p.Error
 	case answer.ProblemOverloaded:
