@@ -64,8 +64,13 @@ func divideLatency(p stage.Path, b *results.Breakdown, subset stage.Subset) (par
 		return parts, 0
 	}
 
+	rest := service - floats.Sum(onNodes)
+	if i := slices.Index(b.Stages, stage.Queueing.Name()); i >= 0 { // hosted nodes have no RPC to charge it to
+		parts[i].MeanNs += max(rest, 0)
+		rest = min(rest, 0)
+	}
 	parts = slices.Insert(parts, 0, stage.Time{Stage: p.Unsent(), MeanNs: response - service})
-	return append(parts, stage.Time{Stage: p.Remainder(), MeanNs: service - floats.Sum(onNodes)}), response
+	return append(parts, stage.Time{Stage: p.Remainder(), MeanNs: rest}), response
 }
 
 // addStages records the stages of a trial. They are weighted by the requests that the clients have

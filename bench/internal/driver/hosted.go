@@ -30,6 +30,7 @@ type hostedBackend struct{ system *target.System }
 func (b hostedBackend) Start(ctx context.Context, cfg StartConfig) (*Servers, error) {
 	nodes := &hostedNodes{start: b.system.StartNode, settings: cfg.Settings, initial: cfg.Cluster.Nodes}
 	nodes.fsyncs = newFsyncLedger(nodes.initial)
+	nodes.puts = newPutMeter(cfg.PutPath)
 	cfg.Cluster.StartHosted = nodes.startNode
 	c, err := cluster.Start(ctx, cfg.Cluster)
 	if err != nil {
@@ -74,6 +75,7 @@ type hostedNodes struct {
 	settings any
 	initial  int // the number of nodes that form the cluster
 	fsyncs   *fsyncLedger
+	puts     *putMeter // may be nil
 
 	mu  sync.Mutex                    // orders the changes of all
 	all atomic.Pointer[[]*hostedNode] // the latest of each ID minus 1, or nil; every request reads it
@@ -120,6 +122,7 @@ func (ns *hostedNodes) startNode(h *host.Host, dir string) (cluster.Hosted, erro
 		ID: h.ID(), Peers: h.Peers(), Joins: h.Joins(), Settings: ns.settings,
 		Listener: h.Listener(), Dial: h.Dial, Sync: ns.fsyncs.attach(h, recordedSync(h, messages)), Dir: dir,
 	}
+	machine.Sync = ns.puts.timeSync(machine.Sync)
 	if previous := ns.latest(h.ID()); previous != nil {
 		machine.Saved = previous.saved
 	}
@@ -189,6 +192,9 @@ func (n *hostedNode) observe() *Observation {
 		Applied:  st.Applied,
 		Counters: n.host.Counters(),
 		Links:    n.host.LinkCounters(),
+	}
+	if st.IsLeader {
+		o.Histograms = n.nodes.puts.histograms()
 	}
 	if n.transport != nil {
 		addTransportCounters(o.Links, n.transport)

@@ -22,6 +22,8 @@ type StartConfig struct {
 	Settings any
 	// HasJoins reports that nodes are going to join. The start fails if it shows that they cannot.
 	HasJoins bool
+	// PutPath lets hosted nodes report the stages of their puts. It is nil if these are not to be timed.
+	PutPath *PutPath
 	// Pods runs the servers in the kubernetes topology, and is nil in the others.
 	Pods *kube.Pods
 }

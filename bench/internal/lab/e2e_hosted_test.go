@@ -145,6 +145,10 @@ func (n *buggyNode) Put(ctx context.Context, key, value []byte) error {
 		log.Print("error: the log is corrupt")
 		time.Sleep(time.Millisecond)
 		return errors.New("no")
+	case "stall":
+		if phase := time.Duration(time.Now().UnixNano()) % (250 * time.Millisecond); phase < 100*time.Millisecond {
+			time.Sleep(100*time.Millisecond - phase)
+		}
 	case "lock":
 		n.mu.Lock()
 		defer n.mu.Unlock()

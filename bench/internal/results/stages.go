@@ -5,6 +5,16 @@ import "raftlab/bench/internal/load"
 // SlowestShare is the part of the requests that a [Breakdown] describes as the slowest.
 const SlowestShare = 0.01
 
+// Names of the histograms that the lab refers to.
+const (
+	// HistogramWrites and HistogramReads break the latency of requests down into stages.
+	HistogramWrites = "write_nanos"
+	HistogramReads  = "read_nanos"
+	// HistogramCodeStalls holds the long times in which hosted nodes completed no put, less what their links and
+	// fsyncs can explain.
+	HistogramCodeStalls = "code_stall_nanos"
+)
+
 // Stages summarizes the histograms that the nodes recorded during a measurement window.
 //
 // The name of each histogram ends with its unit. Percentiles are the upper bounds of buckets, and

@@ -13,12 +13,6 @@ import (
 	"raftlab/internal/metric"
 )
 
-// Names of the histograms that break the latency of requests down into stages.
-const (
-	writeHistogram = "write_nanos"
-	readHistogram  = "read_nanos"
-)
-
 // nodeStages is a snapshot of a node's role and histograms, or a sum of differences between such
 // snapshots.
 type nodeStages struct {
@@ -101,8 +95,8 @@ func stagesBetween(before, after map[uint64]*nodeStages, maxDuration time.Durati
 	}
 	stages.OnLeader = leader.distributions()
 	stages.OnFollowers = followers.distributions()
-	stages.Writes = breakdown(writeHistogram, leader)
-	stages.Gets = breakdown(readHistogram, leader, followers)
+	stages.Writes = breakdown(results.HistogramWrites, leader)
+	stages.Gets = breakdown(results.HistogramReads, leader, followers)
 	return stages
 }
 
@@ -142,7 +136,7 @@ func findLeader(nodes map[uint64]*nodeStages) (leaderID, term uint64) {
 func (s *nodeStages) distributions() map[string]results.Distribution {
 	all := map[string]results.Distribution{}
 	for name, h := range s.histograms {
-		if n := h.Count(); n > 0 && name != writeHistogram && name != readHistogram {
+		if n := h.Count(); n > 0 && name != results.HistogramWrites && name != results.HistogramReads {
 			samples := load.NewHistogram()
 			for _, b := range h.Buckets {
 				samples.Record(time.Duration(b.UpperBound), b.Count)

@@ -92,9 +92,9 @@ func TestBreakdownOfTheSlowestRequests(t *testing.T) {
 	writes.RecordParts(990, 100, 10)
 	writes.RecordParts(10, 100, 5000)
 	leader := emptyNodeStages()
-	leader.histograms[writeHistogram] = writes.Snapshot()
-	leader.parts[writeHistogram] = writes.Parts
-	assert.InDeltaSlice(t, []float64{100, 5000}, breakdown(writeHistogram, leader).Slowest, 1e-6)
+	leader.histograms[results.HistogramWrites] = writes.Snapshot()
+	leader.parts[results.HistogramWrites] = writes.Parts
+	assert.InDeltaSlice(t, []float64{100, 5000}, breakdown(results.HistogramWrites, leader).Slowest, 1e-6)
 }
 
 func TestStagesRequireStableLeader(t *testing.T) {

@@ -68,8 +68,8 @@ func OfLoad(r *report.Report) report.Findings {
 	return f
 }
 
-// missingStages says why a load has no stages if that is because every trial had a leader change. Only raftkv
-// has any.
+// missingStages says why a load has no stages if that is because every trial had a leader change. It speaks
+// only of raftkv, because other targets can lack them for other reasons.
 func missingStages(run *results.Run) doc.Property {
 	isUnaffected := func(t *results.Trial) bool {
 		return len(t.LeaderChanges) == 0 || t.Stages == nil || t.Stages.InvalidReason == ""

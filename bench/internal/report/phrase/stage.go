@@ -60,6 +60,21 @@ var stageInfos = map[stage.Stage]stageInfo{
 		description: "from applied until the handler has the response",
 		spent:       "delivering the response",
 	},
+	stage.Hardware: {
+		name:        "round trip and fsync",
+		description: "what the emulated links and disks take for a write that waits for no other",
+		spent:       "in the round trip and the fsync",
+	},
+	stage.Queueing: {
+		name:        "queueing and other waits",
+		description: "the rest: behind other writes for a disk, a link, a limit or the code, and in further fsyncs",
+		spent:       "in queues and other waits",
+	},
+	stage.Code: {
+		name:        "the nodes' code",
+		description: "while no write completes, for longer than the links and the fsyncs can explain",
+		spent:       "in the nodes' code",
+	},
 	stage.WriteClient: clientInfo,
 
 	stage.GetUnsent: unsentInfo,

@@ -10,10 +10,12 @@ import (
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
+	"raftlab/internal/humanize"
 )
 
 // Stages returns a table for the variant's writes and one for its gets, as far as their stages
-// are known. It has a column for all requests and, if there are enough, one for the slowest 1%.
+// are known. It has a column for all requests and, if there are enough, one for the slowest 1%. A note
+// follows if the code of hosted nodes has stalled.
 func Stages(v *answer.VariantSummary) []doc.Block {
 	var tables []doc.Block
 	for _, path := range stage.Paths {
@@ -28,7 +30,21 @@ func Stages(v *answer.VariantSummary) []doc.Block {
 			tables = append(tables, StageTable(stages, columns))
 		}
 	}
+	if stall := v.Metrics[answer.LeaderHistogram(results.HistogramCodeStalls).MeanKey()].Center; stall > 0 {
+		tables = append(tables, stallNote(&v.Variant, stall))
+	}
 	return tables
+}
+
+// stallNote points to the code of hosted nodes, which has stalled for a mean time in nanoseconds. The stages
+// alone would hide a rare stall.
+func stallNote(v *results.Variant, ns float64) doc.Note {
+	text := fmt.Sprintf("At times, no put completed for about %s longer than the links and fsyncs explain. "+
+		"Look for a lock, a timer or slow work in the nodes' code, such as its state machine", humanize.Latency(ns))
+	if !v.IsSimulated() {
+		text += ", unless the machine was busy"
+	}
+	return doc.Note{Severity: doc.Warning, Text: text + "."}
 }
 
 // SubsetHeading names a subset of the requests on a path above a column.

@@ -45,6 +45,13 @@ const (
 	CatchUp Stage = "get/catchup" // from then until the read index is applied
 )
 
+// The stages of hosted nodes, which the lab times from the outside.
+const (
+	Hardware Stage = "write/hardware" // the round trips and the fsync of a write that waits for no other
+	Queueing Stage = "write/queueing" // whatever Hardware and Code leave
+	Code     Stage = "write/code"     // while no write completes, for longer than links and fsyncs can explain
+)
+
 // The stages that no node sees. Each is the difference between the means of two distributions.
 const (
 	// WriteUnsent and GetUnsent last from the scheduled start of a request until it is sent.
@@ -66,7 +73,7 @@ const (
 
 // knownStages has the stages of each path in their order.
 var knownStages = map[Path][]Stage{
-	WritePath: {WriteUnsent, Queue, FlowControl, Replication, Disk, Apply, Respond, WriteClient},
+	WritePath: {WriteUnsent, Queue, FlowControl, Replication, Disk, Apply, Respond, Hardware, Queueing, Code, WriteClient},
 	GetPath:   {GetUnsent, Confirm, CatchUp, GetClient},
 }
 
