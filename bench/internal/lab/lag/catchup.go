@@ -133,7 +133,10 @@ func (m *Monitor) sinceGoal(p *Period) []reading {
 		return nil
 	}
 	readings := p.readings()
-	if i := slices.IndexFunc(readings, func(r reading) bool { return r.applied >= m.log[p.goal].applied }); i >= 0 {
+	goal := m.log[p.goal]
+	// After all nodes have restarted, the next leader may begin at the same index as the node, but much later.
+	hasReached := func(r reading) bool { return r.applied >= goal.applied && r.answered >= goal.asked }
+	if i := slices.IndexFunc(readings, hasReached); i >= 0 {
 		return readings[i:]
 	}
 	return nil

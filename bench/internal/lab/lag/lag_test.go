@@ -271,6 +271,36 @@ func TestCatchUp(t *testing.T) {
 	}
 }
 
+// After a restart of all nodes, each is at index 0 until one has been elected.
+func TestNoNodeCatchesUpBeforeThereIsALeader(t *testing.T) {
+	const electedS = 3
+	synctest.Test(t, func(t *testing.T) {
+		clock := stopwatch()
+		nodes := cluster.Adopt([]string{"a", "b", "c"}, nil, nil)
+		observe := func(_ context.Context, n *cluster.Node) (*driver.Observation, error) {
+			s := clock()
+			if s < 1 {
+				return nil, errors.New("no response")
+			}
+			o := &driver.Observation{IsLeader: n.ID == 1 && s >= electedS}
+			if s > electedS+0.1 {
+				o.Applied = asOf(s).Applied
+			}
+			return o, nil
+		}
+		m := lag.New(lag.Config{Nodes: nodes, Observe: observe, Interval: 200 * time.Millisecond})
+		var p *lag.Period
+		runLoad(t, m, func(ctx context.Context) {
+			time.Sleep(time.Second)
+			for _, n := range nodes.Nodes() {
+				p = m.Return(n, time.Now())
+			}
+			m.Await(ctx, p, func() {})
+		})
+		assert.InDelta(t, electedS-1, m.CatchUp(p).Time.Seconds(), 0.15)
+	})
+}
+
 // The verdict on a node that replays the log depends on its speed, and not on how long it was away.
 func TestOutageDoesNotChangeTheVerdict(t *testing.T) {
 	for speed, want := range map[float64]string{0.5: "^no-catch-up: .* still growing$", 1.1: "^$", 3: "^$"} {
