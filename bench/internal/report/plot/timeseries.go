@@ -123,11 +123,7 @@ func newTrialSeries(t *results.Trial) trialSeries {
 		}
 	}
 	if outage.To > outage.From {
-		end := float64(len(window)) * interval
-		for _, edge := range []float64{outage.From, outage.To} {
-			throughput.Points = append(throughput.Points, chart.Point{X: min(max(edge, 0), end)})
-		}
-		slices.SortStableFunc(throughput.Points, func(a, b chart.Point) int { return cmp.Compare(a.X, b.X) })
+		throughput.Points = withOutage(throughput.Points, max(outage.From, 0), min(outage.To, float64(len(window))*interval))
 	}
 	return trialSeries{throughput: throughput, p50: p50, p99: p99, max: highest}
 }
@@ -141,6 +137,17 @@ func totalOutage(t *results.Trial) chart.Span {
 		}
 	}
 	return downtimeSpan(t)
+}
+
+// withOutage makes a line of throughput drop to zero between two times. It stays level until the first, so that it
+// does not seem to fall before the fault.
+func withOutage(points []chart.Point, from, to float64) []chart.Point {
+	i, _ := slices.BinarySearchFunc(points, from, func(p chart.Point, x float64) int { return cmp.Compare(p.X, x) })
+	edges := []chart.Point{{X: min(from, to)}, {X: to}}
+	if i > 0 {
+		edges = slices.Insert(edges, 0, chart.Point{X: edges[0].X, Y: points[i-1].Y})
+	}
+	return slices.Insert(points, i, edges...)
 }
 
 // placeInterval returns where to draw the responses of an interval: in the middle of its longer part outside an

@@ -95,19 +95,19 @@ func backlogRun() (*results.Run, *results.Trial) {
 func TestTimelineHasNoThroughputInsideTheDowntime(t *testing.T) {
 	run, trial := backlogRun()
 	around := func() (xs, ys []float64) {
-		for _, p := range plot.TimelineCharts(reporttest.NewReport(run))[0].Series[0].Points[2:6] {
+		for _, p := range plot.TimelineCharts(reporttest.NewReport(run))[0].Series[0].Points[2:7] {
 			xs = append(xs, p.X)
 			ys = append(ys, p.Y.Center)
 		}
 		return xs, ys
 	}
 	xs, ys := around()
-	assert.InDeltaSlice(t, []float64{0.45, 0.5, 0.95, 0.975}, xs, 1e-9)
-	assert.InDeltaSlice(t, []float64{250, 0, 0, 1250}, ys, 1e-9)
+	assert.InDeltaSlice(t, []float64{0.45, 0.5, 0.5, 0.95, 0.975}, xs, 1e-9)
+	assert.InDeltaSlice(t, []float64{250, 250, 0, 0, 1250}, ys, 1e-9)
 
 	trial.DowntimeByOperation = map[string]int64{"put": 450e6, "get": 1e6}
 	xs, _ = around()
-	assert.InDeltaSlice(t, []float64{0.5, 0.7, 0.9, 1.1}, xs, 1e-9, "gets were served throughout")
+	assert.InDeltaSlice(t, []float64{0.5, 0.7, 0.9, 1.1, 1.3}, xs, 1e-9, "gets were served throughout")
 }
 
 func TestTimelineShadesNoOrdinaryWait(t *testing.T) {
