@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/results"
 	"raftlab/internal/metric"
 	labv1 "raftlab/proto/raftlab/lab/v1"
 )

@@ -17,9 +17,9 @@ var stageColors = map[stage.Stage]int{
 	stage.WriteUnsent: 5,
 	stage.GetUnsent:   5,
 	stage.FlowControl: 7,
-	stage.Hardware:    6,
-	stage.Queueing:    0,
-	stage.Code:        3,
+	stage.Hardware:    9,
+	stage.Queueing:    8,
+	stage.Code:        6,
 }
 
 // StageStyle returns the color that accompanies the name of a stage.
