@@ -2,6 +2,7 @@ package testbed
 
 import (
 	"context"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -23,19 +24,43 @@ func TestLeaderOfAnotherStore(t *testing.T) {
 }
 
 func TestQuote(t *testing.T) {
-	const chatter = "10:01 INFO tick 1\n10:02 INFO tick 2\n10:03 INFO tick 3\n10:04 INFO tick 4\n"
+	const chatter = "10:01 tick 1\n10:02 tick 2\n10:03 tick 3\n10:04 tick 4\n"
 	const old = "09:00 WARN no TLS\n"
 	for want, output := range map[string]map[uint64]string{
-		"": {1: old + "started\n"},
-		"node 1 logged repeatedly: 10:04 INFO tick 4": {1: old + chatter},
-		"node 1 logged: 09:00 WARN no TLS":            {1: old + old},
-		"node 2 logged: ERROR a bell":                 {1: chatter, 2: "ERROR a\a bell\n"},
+		"":                                       {1: old + "started\n"},
+		"node 1 logged repeatedly: 10:04 tick 4": {1: old + chatter},
+		"node 1 logged: 09:00 WARN no TLS":       {1: old + old},
+		"node 2 logged: ERROR a bell":            {1: chatter, 2: "ERROR a\a bell\n"},
 		"node 1 logged repeatedly: WARN append 8f2 is too large": {
 			1: "WARN append 7a1 is too large\nWARN append 8f2 is too large\n" + chatter,
 			2: "WARN slow disk\n",
 		},
 	} {
 		assert.Equal(t, want, quote(output, map[uint64]string{1: old}))
+	}
+}
+
+func TestQuoteNamesTheCauseAndNotThePlannedOutage(t *testing.T) {
+	const (
+		kill    = "raftbench: 10:00:01 at 1.00 s, node 2, a follower, was killed\n"
+		restart = "raftbench: 10:00:02 at 2.00 s, node 2 was restarted\n"
+		cause   = "[ERROR] failed to send snapshot: error=\"i/o timeout\" info=7\n"
+	)
+	refused := strings.Repeat("[ERROR] failed to heartbeat: error=\"dial tcp: connection refused\"\n", 9)
+	elections := strings.Repeat("[WARN] Election timeout reached\n", 5)
+	harmless := strings.Repeat("level=INFO msg=\"retried after a failure\"\n", 9)
+	for name, tt := range map[string]struct{ output, want string }{
+		"after a restart":       {output: kill + refused + elections + restart + harmless + cause, want: "i/o timeout"},
+		"while a node is down":  {output: kill + refused + cause + refused, want: "i/o timeout"},
+		"no cause":              {output: kill + elections + restart + harmless},
+		"only harmless lines":   {output: harmless},
+		"an outage of no event": {output: refused + cause, want: "connection refused"},
+	} {
+		if got := QuoteSharedOutput(tt.output); tt.want == "" {
+			assert.Empty(t, got, name)
+		} else {
+			assert.Contains(t, got, tt.want, name)
+		}
 	}
 }
 

@@ -13,6 +13,14 @@ import (
 var (
 	// complaintPattern matches the log levels and words with which servers report trouble.
 	complaintPattern = regexp.MustCompile(`(?i)\b(err|error|warn|warning|wrn|fatal|panic|fail|failed|failure)\b`)
+	// levelPattern matches the level of a log line, which precedes any such word in its message.
+	levelPattern = regexp.MustCompile(`(?i)\b(trace|debug|dbg|info|inf|warn|warning|wrn|err|error|fatal|panic)\b`)
+	// harmlessLevels are those of the lines that report no trouble, whatever words they contain.
+	harmlessLevels = []string{"trace", "debug", "dbg", "info", "inf"}
+	// unreachablePattern matches the complaints about a peer that is down.
+	unreachablePattern = regexp.MustCompile(`(?i)connection (refused|reset)|failed to contact`)
+	// eventPattern matches the line that the lab writes into the logs for each event.
+	eventPattern = regexp.MustCompile(`(?m)^raftbench: .* at [0-9.]+ s, .*$`)
 	// numberPattern matches what differs between the repetitions of a message: times, indexes and IDs.
 	numberPattern = regexp.MustCompile(`[0-9a-f]*[0-9][0-9a-f.]*`)
 )
@@ -70,9 +78,30 @@ type message struct {
 	isComplaint bool
 }
 
+// possibleCauses returns the lines of each node's output that may explain a failure. If the trial had events, these
+// follow the last one, and are not about an unreachable peer: a planned outage fills the log with such complaints.
+func possibleCauses(output map[uint64]string) map[uint64]string {
+	hasEvents := slices.ContainsFunc(slices.Collect(maps.Values(output)), eventPattern.MatchString)
+	causes := map[uint64]string{}
+	for node, text := range output {
+		periods := eventPattern.Split(text, -1)
+		var kept strings.Builder
+		for line := range strings.Lines(periods[len(periods)-1]) {
+			isHarmless := slices.Contains(harmlessLevels, strings.ToLower(levelPattern.FindString(line)))
+			isPlanned := hasEvents && unreachablePattern.MatchString(line)
+			if !isHarmless && !isPlanned {
+				kept.WriteString(line)
+			}
+		}
+		causes[node] = kept.String()
+	}
+	return causes
+}
+
 // quote chooses the complaint that repeats most often or, if there is no complaint, any line that
 // repeats. It ignores what the nodes had printed by the end of their start.
 func quote(output, startOutput map[uint64]string) string {
+	output = possibleCauses(output)
 	var best message
 	for _, node := range slices.Sorted(maps.Keys(output)) {
 		ignored := map[string]int{} // the output may have lost its beginning since, so go by the lines
