@@ -343,6 +343,7 @@ func TestLoadDoesNotWaitForFsyncsThatNeverCome(t *testing.T) {
 	useHostedTargets(t)
 	const fixed = "target: buggy, bug: no-sync, topology: simulated, cores: 0, disk-delay-p99: 5ms"
 	run, _, _ := tryExecute(t, hostedExperiment(fixed, ""), func(o *options) {
+		o.experiment.Measure.Warmup = 100 * time.Millisecond
 		o.experiment.Measure.WarmupRange = experiment.AnyLength()
 	})
 	require.NotEmpty(t, run.Trials)
