@@ -69,6 +69,9 @@ type Status struct {
 	// Applied is the index of the last entry, or of the last command, that the node has applied. A follower has
 	// caught up when it has the leader's.
 	Applied uint64
+	// Snapshots is the number of snapshots from a leader that the node has installed since it started. It is optional,
+	// and lets the lab tell why a catch-up was slow.
+	Snapshots uint64
 }
 
 // Hasher is an optional interface for a [Node]. Without it, --verify cannot compare the replicas.

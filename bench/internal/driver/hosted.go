@@ -196,6 +196,9 @@ func (n *hostedNode) observe() *Observation {
 	if st.IsLeader {
 		o.Histograms = n.nodes.puts.histograms()
 	}
+	if st.Snapshots > 0 { // otherwise the node may not count them
+		o.Counters[results.CounterSnapshotsInstalled] = st.Snapshots
+	}
 	if n.transport != nil {
 		addTransportCounters(o.Links, n.transport)
 	}

@@ -20,6 +20,7 @@ func (n *node) apply(u update) error {
 		if err := n.restore(u.snapshot); err != nil {
 			return err
 		}
+		n.updateStatus(func(s *target.Status) { s.Snapshots++ })
 		n.connectToLearners()
 	}
 	for _, entry := range u.entries {

@@ -26,6 +26,12 @@ func design(settings any) target.Design {
 			"grpc-window":       s.GRPCWindow.String(),
 		},
 		RetainedEntries: s.CatchUpEntries,
+		Recovery: target.Recovery{
+			ElectionTimeout:    s.electionTimeout(),
+			TimeoutSettings:    []string{"ElectionTick"},
+			HeartbeatsSkipDisk: s.AsyncStorageWrites,
+			RetentionSettings:  []string{"snapshot-catchup-entries", "snapshot-count"},
+		},
 	}
 	appendSize := setting.Size(s.appendSize())
 	for name, size := range map[string]setting.Size{

@@ -1,7 +1,9 @@
 package hashicorp
 
 import (
+	"cmp"
 	"strconv"
+	"time"
 
 	"raftlab/bench/target"
 )
@@ -29,5 +31,25 @@ func design(settings any) target.Design {
 		raftkv["chunking"] = "paced"
 		raftkv["chunk-size"] = s.ChunkSize.String()
 	}
-	return target.Design{Raftkv: raftkv, RetainedEntries: s.TrailingLogs}
+	return target.Design{Raftkv: raftkv, RetainedEntries: s.TrailingLogs, Recovery: recovery(s)}
+}
+
+// recovery describes the library for the account of a fault.
+func recovery(s *Settings) target.Recovery {
+	r := target.Recovery{
+		ElectionTimeout:    s.HeartbeatTimeout,
+		LeaderLease:        cmp.Or(s.LeaderLeaseTimeout, s.HeartbeatTimeout/2),
+		TimeoutSettings:    []string{"HeartbeatTimeout"},
+		HeartbeatsSkipDisk: true,
+		FixedBackoff:       10 * time.Millisecond << 10, // it begins at 10 ms, and doubles ten times
+		RetentionSettings:  []string{"TrailingLogs"},
+	}
+	// These follow HeartbeatTimeout unless they are set.
+	if s.ElectionTimeout > 0 {
+		r.TimeoutSettings = append(r.TimeoutSettings, "ElectionTimeout")
+	}
+	if s.LeaderLeaseTimeout > 0 {
+		r.TimeoutSettings = append(r.TimeoutSettings, "LeaderLeaseTimeout")
+	}
+	return r
 }

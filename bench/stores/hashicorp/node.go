@@ -56,6 +56,7 @@ func Open(s *Settings, id int, peers []string, stream raft.StreamLayer, storage 
 	if err != nil {
 		return nil, errors.Join(err, n.transport.Close())
 	}
+	n.state.restores.Store(0) // NewRaft has restored the node's own snapshot
 	n.verifyLeader = func() error { return n.raft.VerifyLeader().Error() }
 
 	// The other nodes learn the members from the log, so node 1 wins the first election, and a node that
@@ -124,9 +125,10 @@ func (n *Node) AddLearner(_ context.Context, id int, addr string) error {
 // Status implements target.Node.
 func (n *Node) Status() target.Status {
 	return target.Status{
-		IsLeader: n.raft.State() == raft.Leader,
-		Term:     n.raft.CurrentTerm(),
-		Applied:  n.raft.AppliedIndex(),
+		IsLeader:  n.raft.State() == raft.Leader,
+		Term:      n.raft.CurrentTerm(),
+		Applied:   n.raft.AppliedIndex(),
+		Snapshots: n.state.restores.Load(),
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 )
@@ -19,6 +20,8 @@ type stateMachine struct {
 	puts   uint64            // the number applied
 	data   map[string][]byte // its values are never modified
 	chunks assembler
+
+	restores atomic.Uint64 // the number of snapshots installed
 }
 
 // The library looks for ApplyBatch at run time, and silently does without it.
@@ -97,6 +100,7 @@ func (m *stateMachine) Restore(r io.ReadCloser) error {
 	m.puts = s.Puts
 	m.data = s.Data
 	m.chunks = s.Chunks
+	m.restores.Add(1)
 	return nil
 }
 
