@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"raftlab/bench/internal/experiment/variant"
+	"raftlab/bench/internal/lab/account"
 	"raftlab/bench/internal/lab/child"
 	"raftlab/bench/internal/lab/fault"
 	"raftlab/bench/internal/lab/testbed"
@@ -321,6 +322,7 @@ func (l *Lab) adoptChild(ctx context.Context, b *Batch, c *childTrial) ([]result
 	if len(r.Trials) == 0 {
 		return nil, cmp.Or(ctx.Err(), err)
 	}
+	account.AddErrors(t.result.Account, child.AfterNotes(child.Between(c.output, noteStarted, noteStopping)))
 	if t.isBroken() {
 		t.addQuote(testbed.QuoteSharedOutput(child.Between(c.output, noteStarted, noteStopping)))
 		t.recognizeOversizedAppend()

@@ -185,6 +185,7 @@ func (l *Lab) start(ctx context.Context, t *trial) error {
 		return fmt.Errorf("target %s: %w", s.Driver.Name, t.startErr)
 	}
 	l.noteInLog(noteStarted)
+	t.bed.NoteInSharedLog = l.noteInLog
 	if err := t.bed.NoteFirstLeader(ctx, s); err != nil {
 		return err
 	}

@@ -109,6 +109,7 @@ func (t *trial) measureWindow(ctx context.Context) (err error) {
 	stopSamplers()
 	if ctx.Err() == nil && alive.Err() != nil { // a server has exited, or replication has stalled
 		t.fail(context.Cause(alive))
+		t.recordAccount(&w.measured, time.Since(w.start))
 		return nil
 	}
 	if err != nil {
@@ -197,6 +198,8 @@ func (w *wholeWindow) monitorWindow(ctx context.Context, length time.Duration) {
 
 	busyBefore := w.sampleStart(ctx)
 	if len(w.t.spec.Events) > 0 {
+		stopWatching := w.watchEvents(ctx)
+		defer stopWatching()
 		w.startEvents(window, recovery)
 		defer w.measured.events.Wait()
 	}

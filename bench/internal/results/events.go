@@ -6,6 +6,9 @@ import "raftlab/bench/internal/results/eventscript"
 type EventResult struct {
 	// Events lists the injected faults and their consequences.
 	Events []Event `json:"events,omitempty"`
+	// Account adds what the lab has observed on the nodes and the clients; see [Trial.Facts]. In it, a fault that
+	// outlasts the window has no length.
+	Account []Fact `json:"account,omitempty"`
 
 	// CatchUpS is the longest time that a joining or returning node took to catch up, in seconds.
 	// For a joining node it counts from the request to add it. It is 0 if no such node was behind.
@@ -35,8 +38,12 @@ type Event struct {
 	FailedAction eventscript.Action `json:"failed_action,omitempty"`
 	// Node is the ID of the node that the action applied to. It is 0 for a consequence.
 	Node uint64 `json:"node,omitempty"`
-	// Peer is the node from which a partial partition has separated Node, and otherwise 0.
+	// Peer is the node from which a partial partition has separated Node. For a consequence, it depends on Kind.
 	Peer uint64 `json:"peer,omitempty"`
+	// Kind is set for the consequences that an account builds on.
+	Kind FactKind `json:"kind,omitempty"`
+	// LengthS is for how many seconds a temporary fault is planned. For a consequence, it depends on Kind.
+	LengthS float64 `json:"length_s,omitempty"`
 }
 
 // Join is the catch-up of a node that started empty.

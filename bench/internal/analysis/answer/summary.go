@@ -27,9 +27,6 @@ type Summary struct {
 	// Failures has an entry for each variant with so many failed operations that a conclusion must mention
 	// them. The highest share comes first.
 	Failures []Failures `json:"-"`
-	// LeaderChanges describes the leader changes that followed a planned event. Unlike the others, they are no
-	// reason for doubt, and so are not among Warnings.
-	LeaderChanges warning.List `json:"-"`
 	// Salvaged summarizes the invalid trials of a single load that has no valid one, because a user whose
 	// cluster has stalled still wants to know what it achieved. It is nil for other runs.
 	Salvaged *VariantSummary `json:"-"`

@@ -23,7 +23,7 @@ func Warnings(run *results.Run, controls []answer.Comparison) warning.List {
 		checkEach(run, checkFailedTransfers),
 		checkEach(run, checkFailedJoins),
 		checkIndeterminate(run),
-		leaderChanges(run, (*results.Trial).LeaderChangedUnprovoked),
+		unprovokedLeaderChanges(run),
 		checkTrials(run),
 		checkControls(run, controls),
 		drift.Check(run),

@@ -108,10 +108,6 @@ func TestOnlyAnUnprovokedLeaderChangeIsAWarning(t *testing.T) {
 	run.Trials[6].LeaderChanges = change
 	run.Trials[6].Events = []results.Event{{OffsetS: 0.4}}
 	assert.Equal(t, []string{"v01"}, onlyWarning(t, run, warning.LeaderChanged).Variants)
-
-	provoked := audit.LeaderChangesAfterEvents(run)
-	require.Len(t, provoked, 1)
-	assert.Equal(t, []string{"v02"}, provoked[0].Variants)
 }
 
 func TestControls(t *testing.T) {

@@ -7,19 +7,12 @@ import (
 	"raftlab/internal/xslices"
 )
 
-// LeaderChangesAfterEvents returns the value for [answer.Summary.LeaderChanges].
-func LeaderChangesAfterEvents(run *results.Run) warning.List {
-	return leaderChanges(run, func(t *results.Trial) bool {
-		return len(t.LeaderChanges) > 0 && !t.LeaderChangedUnprovoked()
-	})
-}
-
-// leaderChanges describes one of the selected trials of each variant, and counts the others. It
+// unprovokedLeaderChanges describes one such trial of each variant, and counts the others. It
 // prefers a trial whose metrics mix two leaders.
-func leaderChanges(run *results.Run, selects func(*results.Trial) bool) warning.List {
+func unprovokedLeaderChanges(run *results.Run) warning.List {
 	byVariant := map[string][]*results.Trial{}
 	for i := range run.Trials {
-		if t := &run.Trials[i]; t.Kind != results.TrialProfile && !t.Superseded && selects(t) {
+		if t := &run.Trials[i]; t.Kind != results.TrialProfile && !t.Superseded && t.LeaderChangedUnprovoked() {
 			byVariant[t.Variant] = append(byVariant[t.Variant], t)
 		}
 	}

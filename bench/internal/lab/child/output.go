@@ -74,6 +74,14 @@ func Between(output, firstNote, lastNote string) string {
 	return output
 }
 
+// AfterNotes returns the part of a child's output that follows its last note.
+func AfterNotes(output string) string {
+	if i := strings.LastIndex("\n"+output, "\n"+notePrefix); i >= 0 {
+		_, output, _ = strings.Cut(output[i:], "\n")
+	}
+	return output
+}
+
 // describeExit says why a child has exited: by the first line of its panic, or else by its status and its last line,
 // which is the message of log.Fatal.
 func describeExit(state *os.ProcessState, output string) string {

@@ -16,3 +16,9 @@ func TestExcerptMarksAGapWhereverTheLastWriteEnds(t *testing.T) {
 		assert.Equal(t, size > limit, strings.Contains(e.String(), "bytes are left out here"), "%d bytes", size)
 	}
 }
+
+func TestAfterNotes(t *testing.T) {
+	assert.Equal(t, "c\n", AfterNotes("raftbench: one\nb\nraftbench: two\nc\n"))
+	assert.Equal(t, "b\n", AfterNotes("raftbench: one\nb\n"))
+	assert.Equal(t, "a quotes raftbench: one\n", AfterNotes("a quotes raftbench: one\n"))
+}

@@ -216,16 +216,21 @@ func (inj *Injector) addCatchUps(r *results.EventResult, wasInterrupted bool) (d
 	for _, c := range inj.catchUps {
 		result := inj.followers.CatchUp(c.period)
 		format := "node %d caught up"
+		kind := results.FactCaughtUp
 		switch {
 		case !result.Done:
 			format = "node %d still had not caught up"
+			kind = results.FactBehind
 		case result.WasNotBehind:
 			format = "node %d was not behind"
+			kind = results.FactNotBehind
 		}
 		r.Events = append(r.Events, results.Event{
 			OffsetS:     c.start.Add(result.Time).Sub(inj.windowStart).Seconds(),
 			Description: fmt.Sprintf(format, c.node.ID),
 			Node:        c.node.ID,
+			Kind:        kind,
+			LengthS:     result.Time.Seconds(),
 		})
 
 		seconds := result.Time.Seconds()

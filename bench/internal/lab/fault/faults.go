@@ -45,7 +45,7 @@ func (inj *Injector) startFault(ctx context.Context, s *step) error {
 		}
 	}
 
-	inj.logEvent(s.Action, n.ID, "%s %s", subject, s.predicate())
+	inj.log(s.startEvent(subject + " " + s.predicate()))
 	s.started = time.Now()
 	return inj.applyFault(ctx, s)
 }

@@ -24,6 +24,8 @@ const (
 	pollInterval = 10 * time.Millisecond
 	// taskTimeout limits the requests of one task to the nodes.
 	taskTimeout = 5 * time.Second
+	// logTimeLayout is that of log/slog.
+	logTimeLayout = "2006-01-02T15:04:05.000Z07:00"
 )
 
 // Injector executes a script of faults and membership changes during a measurement window, and times
@@ -110,8 +112,10 @@ func (inj *Injector) logFailure(action eventscript.Action, subject string, err e
 	}
 }
 
-// log records an event that happens now.
+// log records an event that happens now, and writes it into the logs of the nodes.
 func (inj *Injector) log(e results.Event) {
+	inj.bed.Note(fmt.Sprintf("%s at %.2f s, %s",
+		time.Now().Format(logTimeLayout), time.Since(inj.windowStart).Seconds(), e.Description))
 	inj.mu.Lock()
 	defer inj.mu.Unlock()
 	e.OffsetS = time.Since(inj.windowStart).Seconds()
@@ -119,7 +123,7 @@ func (inj *Injector) log(e results.Event) {
 }
 
 func (inj *Injector) logNewLeader(id uint64) {
-	inj.logEvent("", id, "node %d became the leader", id)
+	inj.log(results.Event{Description: fmt.Sprintf("node %d became the leader", id), Node: id, Kind: results.FactElected})
 	inj.followers.NoteLeader(id)
 }
 

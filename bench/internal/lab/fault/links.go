@@ -144,7 +144,7 @@ func (inj *Injector) startPartialPartition(ctx context.Context, s *step) error {
 		return fmt.Sprintf("node %d", end.ID)
 	}
 	description := name(n) + " was partitioned from " + name(peer)
-	inj.log(results.Event{Description: description, Action: s.Action, Node: n.ID, Peer: peer.ID})
+	inj.log(s.startEvent(description))
 	s.started = time.Now()
 	return inj.applyLinkFaults(ctx)
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/eventscript"
 )
 
@@ -50,6 +51,15 @@ func newSteps(script eventscript.Script, cutOff *cluster.Node) []*step {
 		steps = append(steps, s)
 	}
 	return steps
+}
+
+// startEvent returns the event for the start of a fault that has chosen its nodes.
+func (s *step) startEvent(description string) results.Event {
+	e := results.Event{Description: description, Action: s.Action, Node: s.node.ID, LengthS: s.Duration.Seconds()}
+	if s.peer != nil {
+		e.Peer = s.peer.ID
+	}
+	return e
 }
 
 // describeOverlappedEnd describes the end of a fault whose resource still has another one.

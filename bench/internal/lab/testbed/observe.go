@@ -25,6 +25,19 @@ func Progress(st *clusterv1.StatusResponse, err error) (*driver.Observation, err
 	return driver.ObservationOf(st), nil
 }
 
+// notePrefix begins the lines that the lab adds to the logs of the nodes.
+const notePrefix = "raftbench: "
+
+// Note adds a line to the logs of the nodes. It is safe for concurrent use.
+func (b *Testbed) Note(line string) {
+	if b.NoteInSharedLog != nil {
+		b.NoteInSharedLog(line)
+	}
+	for _, n := range b.Nodes.Nodes() {
+		n.AddOutput(notePrefix + line)
+	}
+}
+
 // CheckCrashes returns the error of a server that has exited without being killed, or nil.
 func (b *Testbed) CheckCrashes() error {
 	for _, n := range b.Nodes.AllNodes() {

@@ -87,3 +87,16 @@ func TestQuoteIgnoresTheShutdown(t *testing.T) {
 	assert.Equal(t, "node 1 logged: WARN message too large", b.QuoteOutput())
 	assert.Equal(t, map[uint64]string{1: cause + noise}, b.Output(), "the saved logs are complete")
 }
+
+func TestNoteReachesEveryLog(t *testing.T) {
+	const script = `echo '{"event":"ready","addr":"a"}'; read line`
+	p, err := cluster.StartProcess(t.Context(), "/bin/sh", "-c", script)
+	require.NoError(t, err)
+	defer func() { assert.NoError(t, p.Kill()) }()
+
+	var shared string
+	b := &Testbed{Nodes: cluster.Adopt(nil, []*cluster.Process{p}, nil), NoteInSharedLog: func(s string) { shared = s }}
+	b.Note("node 2 was killed")
+	assert.Equal(t, "node 2 was killed", shared)
+	assert.Equal(t, map[uint64]string{1: "raftbench: node 2 was killed\n"}, b.Output())
+}

@@ -35,6 +35,8 @@ type jsonDocument struct {
 	Gate       answer.GateStatus `json:"gate,omitempty"`
 	Violations []string          `json:"violations"`
 	Failures   []string          `json:"failures"` // one line per variant that failed
+	// Accounts has one for each variant with events.
+	Accounts []report.Account `json:"accounts,omitempty"`
 	answer.Summary
 	Results   []jsonResult         `json:"results"`
 	Overall   *jsonResult          `json:"overall,omitempty"`
@@ -93,6 +95,7 @@ func newJSONDocument(r *report.Report) jsonDocument {
 		Screening:  r.Run.Experiment.Explanation,
 		Violations: append([]string{}, r.Run.Violations()...),
 		Failures:   append([]string{}, r.Findings.Failures...),
+		Accounts:   r.Accounts(),
 		Summary:    r.Summary,
 		Results:    []jsonResult{},
 		Warnings:   []jsonWarning{},

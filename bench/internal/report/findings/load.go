@@ -239,25 +239,12 @@ func (m measurement) downtime(r *report.Report) string {
 	return text
 }
 
-// catchUp gives the time that a node took to catch up, and from what it did. It returns "" if no node had to.
+// catchUp gives the time that a node took to catch up. It returns "" if no node had to.
 func (m measurement) catchUp() string {
 	if m.NotBehind {
 		return "none: the node was not behind"
 	}
-	counts := map[results.CatchUpSource]int{}
-	for _, t := range m.trials {
-		counts[t.CatchUpSource]++
-	}
-	var source string
-	switch fromLog, fromSnapshot := counts[results.FromLog], counts[results.FromSnapshot]; {
-	case fromLog > 0 && fromSnapshot > 0:
-		source = fmt.Sprintf("from a snapshot in %s and from the log in %d", humanize.Plural(fromSnapshot, "trial"), fromLog)
-	case fromSnapshot > 0:
-		source = "from a snapshot"
-	case fromLog > 0:
-		source = "from the log"
-	}
-	return phrase.Join(", ", tables.MetricCell(m.VariantSummary, results.MetricCatchUp).Text, source)
+	return tables.MetricCell(m.VariantSummary, results.MetricCatchUp).Text
 }
 
 // cpu states the CPU time that the leader needs for an operation, and where most of it goes.

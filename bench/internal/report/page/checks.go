@@ -59,23 +59,10 @@ func briefChecks(reports []*report.Report) doc.Section {
 		blocks = append(blocks,
 			list(doc.Alert, "VIOLATION: ", r.Run.Violations()),
 			list(doc.Warning, "", warningsBesides(r, briefVerdicts(r))),
-			list(doc.Info, "", briefLeaderChanges(r, limit)),
 			doc.Note{Severity: doc.Passed, Label: strings.TrimSpace(prefix), Text: strings.Join(describePassedChecks(r), " ")},
 		)
 	}
 	return doc.InBrief(blocks...)
-}
-
-// briefLeaderChanges describes the leader changes that followed events, or only counts them if there
-// are more than limit.
-func briefLeaderChanges(r *report.Report, limit int) []string {
-	changes := r.Summary.LeaderChanges.Strings()
-	if len(changes) <= limit {
-		return changes
-	}
-	return []string{
-		fmt.Sprintf("The leader changed after the events of %d variants; the HTML report says when.", len(changes)),
-	}
 }
 
 // warningsBesides returns the warnings of a run, except for those that the given sentences quote as the
@@ -136,7 +123,6 @@ func fullChecks(r *report.Report) doc.Section {
 	}
 	return doc.InFull(
 		Warnings(warningsBesides(r, textsOf(r.Conclusions()))),
-		foldedList("Leader changes after events", r.Summary.LeaderChanges.Strings()),
 		foldedList("Invalid trials, excluded from the results", invalid),
 		foldedList("Skipped variants", skipped),
 		PassedChecks(describePassedChecks(r)),

@@ -163,14 +163,11 @@ func TestLeaderChanges(t *testing.T) {
 		assert.Equal(t, isWarning, r.Summary.Warnings.Has(warning.LeaderChanged))
 		outputs := renderAll(t, r)
 		for format, output := range outputs {
-			assert.Equal(t, 1, strings.Count(output,
+			assert.Equal(t, isWarning, strings.Contains(output,
 				"repetition 1: the leader changed from node 1 to node 3 about 0.5 s into the measurement"), format)
-			assert.Contains(t, output, "it also changed in 3 other trials", format)
+			assert.Contains(t, output, "node 3 had replaced node 1 as the leader", format)
 		}
 		assert.Contains(t, outputs["HTML"], "0.50 s: node 3 had replaced node 1 as the leader")
-		if !isWarning {
-			assert.Contains(t, page.BriefLeaderChanges(r, 0)[0], "the HTML report says when")
-		}
 	}
 }
 

@@ -20,9 +20,13 @@ func figuresDigest(r *report.Report) doc.Document {
 		steps.Items = append(steps.Items, step)
 	}
 	return doc.Document{
-		Compact:  true,
-		Preface:  LoadConditions(r),
-		Sections: append(figuresSections(r, briefChecks(reports)), doc.Section{Blocks: []doc.Block{steps}}),
+		Compact: true,
+		Preface: LoadConditions(r),
+		Sections: slices.Concat(
+			[]doc.Section{briefAccount(r)},
+			figuresSections(r, briefChecks(reports)),
+			[]doc.Section{{Blocks: []doc.Block{steps}}},
+		),
 	}
 }
 

@@ -31,7 +31,7 @@ func runSections(r *report.Report, numRuns int) []doc.Section {
 		slices.Reverse(details)
 	}
 	return slices.Concat(
-		[]doc.Section{doc.InFull(Violations(r.Run)), resultSection(r)},
+		[]doc.Section{doc.InFull(Violations(r.Run)), resultSection(r, numRuns)},
 		[]doc.Section{tables.CeilingSection(r), plot.LagSection(r), plot.TimelinesSection(r)},
 		plot.CurveSections(r, false),
 		details,

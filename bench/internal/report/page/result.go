@@ -14,15 +14,17 @@ import (
 // ResultID is the ID of the section with the result of a run.
 const ResultID = "result"
 
-// resultSection leads a report with the conclusions, and with whatever limits them.
-func resultSection(r *report.Report) doc.Section {
-	return doc.Section{
-		ID:        ResultID,
-		Title:     "Result",
-		HideTitle: true,
-		Attached:  true,
-		Blocks:    []doc.Block{briefResult(r), fullResult(r)},
+// resultSection leads the report about one of numRuns runs with what happened, the conclusions, and whatever limits
+// them. A brief report of several runs has no room for the first.
+func resultSection(r *report.Report, numRuns int) doc.Section {
+	brief := briefResult(r)
+	blocks := []doc.Block{brief, fullResult(r)}
+	if account := briefAccount(r); numRuns == 1 && len(account.Blocks) > 0 {
+		account.Attached = true
+		brief.Attached = false
+		blocks = []doc.Block{account, brief, fullResult(r)}
 	}
+	return doc.Section{ID: ResultID, Title: "Result", HideTitle: true, Attached: true, Blocks: blocks}
 }
 
 func briefResult(r *report.Report) doc.Section {
@@ -61,6 +63,7 @@ func fullResult(r *report.Report) doc.Section {
 	return doc.InFull(
 		SimulationBanner(r),
 		Vetted(r, r.Findings.Stats),
+		fullAccounts(r),
 		noResult,
 		conclusions,
 		r.Findings.Lead,

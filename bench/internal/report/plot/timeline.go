@@ -3,7 +3,6 @@ package plot
 import (
 	"cmp"
 	"fmt"
-	"math"
 	"slices"
 	"strconv"
 
@@ -83,8 +82,8 @@ func timelineMetric(r *report.Report, v *answer.VariantSummary) *results.Metric 
 	return results.MetricByKey(results.MetricDowntime)
 }
 
-// typicalTrial returns the median by timelineMetric of a variant's valid trials with planned events,
-// or nil if there are none. An average over trials would blur the edges of the downtime.
+// typicalTrial returns one of a variant's valid trials with planned events, or nil if there are none: that of its
+// account, or else the median by timelineMetric. An average over trials would blur the edges of the downtime.
 func typicalTrial(r *report.Report, v *answer.VariantSummary) *results.Trial {
 	trials := xslices.Filter(r.Run.TrialsOf(v.Variant.ID, results.TrialMeasured), func(t *results.Trial) bool {
 		hasTimeSeries := len(t.SeriesInWindow()) >= results.MinSeriesPoints && t.Series[1].OffsetS > 0
@@ -92,6 +91,9 @@ func typicalTrial(r *report.Report, v *answer.VariantSummary) *results.Trial {
 	})
 	if len(trials) == 0 {
 		return nil
+	}
+	if t := r.AccountedTrial(&v.Variant); t.Account != nil && slices.Contains(trials, t) {
+		return t
 	}
 	metric := timelineMetric(r, v)
 	slices.SortStableFunc(trials, func(a, b *results.Trial) int {
@@ -102,21 +104,14 @@ func typicalTrial(r *report.Report, v *answer.VariantSummary) *results.Trial {
 
 func isPlanned(e results.Event) bool { return e.Action != "" }
 
-// chartEvents returns a trial's events in order, together with the leader changes in its window that
-// are not among them.
+// chartEvents returns the events of a trial's account, without those that the chart itself shows.
 func chartEvents(t *results.Trial) []results.Event {
-	const toleranceS = 0.1 // the injector polls for a new leader independently of the regular samples
-	events := slices.Clone(t.Events)
-	for _, c := range t.LeaderChanges {
-		isSame := func(e results.Event) bool {
-			return !isPlanned(e) && e.Node == c.To && math.Abs(e.OffsetS-c.OffsetS) < toleranceS
-		}
-		if c.Phase == results.PhaseWindow && !slices.ContainsFunc(t.Events, isSame) {
-			description := fmt.Sprintf("node %d had replaced node %d as the leader", c.To, c.From)
-			events = append(events, results.Event{OffsetS: c.OffsetS, Description: description})
+	var events []results.Event
+	for _, f := range t.Facts() {
+		if f.Kind != results.FactServed && f.Kind != results.FactStuck && f.Kind != results.FactHigherTerm {
+			events = append(events, f.Event)
 		}
 	}
-	slices.SortStableFunc(events, func(a, b results.Event) int { return cmp.Compare(a.OffsetS, b.OffsetS) })
 	return events
 }
 
@@ -156,8 +151,7 @@ func timelineChart(r *report.Report, v *answer.VariantSummary) *chart.Chart {
 
 	c.AddCaption(phrase.Capitalize(describeLoop(v)) + ".")
 	if v.Trials > 1 {
-		c.AddCaption(fmt.Sprintf("This is repetition %d, whose %s is closest to the median of the %d trials.",
-			t.Repetition, timelineMetric(r, v).Quantity, v.Trials))
+		c.AddCaption(fmt.Sprintf("This is repetition %d, a typical one of the %d trials.", t.Repetition, v.Trials))
 	}
 	return c
 }

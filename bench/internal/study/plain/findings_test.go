@@ -184,7 +184,7 @@ func TestLatencyAtTheLimitOfASimulatedCPUIsABound(t *testing.T) {
 	assert.Contains(t, digest(t, run), "Latency p50 at least ")
 }
 
-func TestCatchUpNamesItsSource(t *testing.T) {
+func TestCatchUpSaysIfTheNodeWasNotBehind(t *testing.T) {
 	run, trial := newLoad()
 	assert.NotContains(t, digest(t, run), "Catch-up")
 
@@ -193,15 +193,5 @@ func TestCatchUpNamesItsSource(t *testing.T) {
 
 	trial.CatchUpS = 1.5
 	trial.CatchUpSource = ""
-	assert.NotContains(t, digest(t, run), "1.5 s, from", "an older run has not recorded it")
-	trial.CatchUpSource = results.FromLog
-	assert.Contains(t, digest(t, run), "Catch-up 1.5 s, from the log")
-	trial.CatchUpSource = results.FromSnapshot
-	assert.Contains(t, digest(t, run), "Catch-up 1.5 s, from a snapshot")
-
-	second := *trial
-	second.Repetition++
-	second.CatchUpSource = results.FromLog
-	run.Trials = append(run.Trials, second)
-	assert.Contains(t, digest(t, run), "from a snapshot in 1 trial and from the log in 1")
+	assert.Contains(t, digest(t, run), "Catch-up 1.5 s")
 }

@@ -1,0 +1,149 @@
+package account
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/eventscript"
+)
+
+// newTrial returns a trial of 10 s with a sample every 100 ms. Unless edit changes that, node 1 leads in term 2,
+// sends 100 bytes to node 2 in each interval, and both apply an entry in it.
+func newTrial(edit func(tick uint64, leader, follower *state), events ...results.Event) Trial {
+	t := Trial{Events: events, WindowS: 10, HasWrites: true}
+	process := new(cluster.Node)
+	for tick := range uint64(101) {
+		follower := state{process: process, term: 2, applied: tick}
+		leader := follower
+		leader.isLeader = true
+		leader.links = map[uint64]link{2: {bytes: 100 * tick}}
+		edit(tick, &leader, &follower)
+		t.Samples = append(t.Samples, Sample{offsetS: float64(tick) / 10, nodes: map[uint64]state{1: leader, 2: follower}})
+	}
+	return t
+}
+
+func linesOf(t Trial) []string {
+	var lines []string
+	for _, f := range Of(t) {
+		if f.Description != "" {
+			lines = append(lines, fmt.Sprintf("%.2f %s (%.1f)", f.OffsetS, f.Description, f.LengthS))
+		}
+	}
+	return lines
+}
+
+func TestElections(t *testing.T) {
+	trial := newTrial(func(tick uint64, first, second *state) {
+		first.isLeader = tick < 10
+		if tick >= 30 {
+			second.isLeader = true
+			second.term = 4
+		}
+	}, results.Event{Kind: results.FactElected, Node: 2, OffsetS: 2.95, Description: "node 2 became the leader"})
+	trial.Downtime = 2 * time.Second
+	trial.DowntimeEnd = 3 * time.Second
+	assert.Equal(t, []string{
+		"1.00 node 1 stepped down (0.0)",
+		"2.95 node 2 became the leader, after 2 elections (0.0)",
+		"3.00 requests succeeded again (2.0)",
+	}, linesOf(trial))
+}
+
+func TestLeaderThatIsCutOffOrRestartedDoesNotStepDown(t *testing.T) {
+	cutOff := newTrial(func(tick uint64, first, second *state) {
+		first.isLeader = tick < 50
+		if tick >= 30 {
+			second.isLeader = true
+			second.term = 3
+		}
+	})
+	assert.Equal(t, []string{"3.00 node 2 became the leader (0.0)"}, linesOf(cutOff))
+
+	restarted := new(cluster.Node)
+	killed := newTrial(func(tick uint64, first, _ *state) {
+		if tick >= 10 {
+			*first = state{process: restarted, term: 3, isLeader: tick >= 50}
+		}
+	})
+	assert.Equal(t, []string{"5.00 node 1 became the leader again (0.0)"}, linesOf(killed))
+}
+
+func TestStuckLeader(t *testing.T) {
+	stall := results.Event{Action: "stall-disk", Node: 1, OffsetS: 1, LengthS: 2}
+	trial := newTrial(func(tick uint64, leader, _ *state) {
+		if 10 <= tick && tick < 30 {
+			leader.applied = 10
+		}
+	}, stall)
+	assert.Equal(t, []string{"2.90 node 1 still led, and had committed nothing (2.0)"}, linesOf(trial))
+
+	trial.HasWrites = false
+	assert.Empty(t, linesOf(trial), "it had nothing to commit")
+	assert.Empty(t, linesOf(newTrial(func(uint64, *state, *state) {}, stall)), "it commits without its disk")
+}
+
+func TestFaultThatOutlastsTheWindowHasNoLength(t *testing.T) {
+	partition := results.Event{Action: eventscript.ActionPartition, Node: 1, OffsetS: 9, LengthS: 2}
+	assert.Zero(t, Of(Trial{Events: []results.Event{partition}, WindowS: 10})[0].LengthS)
+}
+
+func TestWait(t *testing.T) {
+	caughtUp := results.Event{Kind: results.FactCaughtUp, Node: 2, OffsetS: 6, LengthS: 4}
+	// Node 2 returns at 2 s, and applies nothing until 5 s.
+	waitWith := func(sent func(tick uint64) link, events ...results.Event) []string {
+		return linesOf(newTrial(func(tick uint64, leader, follower *state) {
+			leader.links[2] = sent(tick)
+			if tick < 50 {
+				follower.applied = 0
+			}
+		}, append(events, caughtUp)...))
+	}
+	heartbeats := func(tick uint64) link { return link{bytes: 100 * tick} }
+	assert.Equal(t, []string{"5.00 the leader began to send to node 2 (2.9)"}, waitWith(heartbeats))
+	partition := results.Event{Action: eventscript.ActionPartition, Node: 1, OffsetS: 2, LengthS: 3}
+	assert.Empty(t, waitWith(heartbeats, partition))
+
+	for name, sent := range map[string]func(tick uint64) link{
+		"a steady transfer":    func(tick uint64) link { return link{bytes: 1e4 * tick} },
+		"a busy link":          func(tick uint64) link { return link{busyNs: 1e8 * tick} },
+		"oversized appends":    func(tick uint64) link { return link{oversized: tick} },
+		"the node's own work":  func(tick uint64) link { return link{bytes: 1e6 * min(tick, 21)} },
+		"a throttled snapshot": func(tick uint64) link { return link{snapshotBytes: min(tick, 21)} },
+	} {
+		assert.Empty(t, waitWith(sent), name)
+	}
+}
+
+func TestTransferOfANodeThatStaysBehind(t *testing.T) {
+	facts := Of(newTrial(func(tick uint64, leader, follower *state) {
+		leader.links[2] = link{bytes: 1e5 * tick, busyNs: 95e6 * tick, oversized: tick / 10, abandoned: tick / 40}
+		follower.applied = min(tick, 30)
+		if tick <= 20 {
+			follower.term = 5
+		}
+	}, results.Event{Kind: results.FactBehind, Node: 2, OffsetS: 12, LengthS: 10}))
+	require.Len(t, facts, 3)
+	assert.Equal(t, "node 2 returned with term 5, and the leader had term 2", facts[0].Description)
+	assert.Equal(t, "node 2 had needed 3 snapshots", facts[1].Description)
+
+	behind := &facts[2]
+	assert.True(t, behind.OutlastsLoad)
+	assert.EqualValues(t, 8e6, behind.Bytes)
+	assert.InDelta(t, 0.95, behind.LinkBusy, 1e-6)
+	assert.EqualValues(t, 7, behind.Oversized, "only those since the node last advanced")
+
+	const log = "write tcp: i/o timeout\ncontext deadline exceeded\nconnection refused\n"
+	AddErrors(facts, log)
+	assert.EqualValues(t, 2, behind.Timeouts)
+	behind.Timeouts = 0
+	behind.StillS = 1
+	AddErrors(facts, log)
+	assert.Zero(t, behind.Timeouts, "the node advances despite them")
+}
