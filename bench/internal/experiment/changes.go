@@ -68,6 +68,7 @@ func Combine(changes []Change) Change {
 func (m *Matrix) Changes(counters map[string]uint64) []Change {
 	v := &m.Variants[0]
 	options := results.OptionsOf(m.experiment.Presets)
+	known := results.NodeResult{Counters: counters}
 	var changes []Change
 	add := func(role setting.Role, fields Fields, relaxes bool) {
 		switch isOption := options.Allows(fields.Map(), v.Config); {
@@ -95,7 +96,7 @@ func (m *Matrix) Changes(counters map[string]uint64) []Change {
 			add(s.Role, append(v.relaxed(s.Name, hardwareFactor), tail...), true)
 		case s.Role == setting.RoleHardware:
 			add(s.Role, v.relaxed(s.Name, hardwareFactor), true)
-		case s.HasName(param.ElectionTicks.Name) && v.HasNeedlessElection(counters):
+		case s.HasName(param.ElectionTicks.Name) && v.HasNeedlessElection(&results.Trial{NodeResult: known}):
 			// Without an option, it is not tried as a design either: the software may hold no such election.
 			if fields := v.relaxedOption(options, s.Name, limitFactor); options.Allows(fields.Map(), v.Config) {
 				add(s.Role, fields, false)

@@ -70,12 +70,12 @@ func (v *Variant) IsAdvisable() bool { return v.Change == nil || v.Change.Role =
 // Changes reports whether the variant was generated to show the effect of a change with the given role.
 func (v *Variant) Changes(role setting.Role) bool { return v.Change != nil && v.Change.Role == role }
 
-// HasNeedlessElection reports whether the counters of one of the variant's trials show an election, although no event
-// has stopped, partitioned or replaced the leader.
-func (v *Variant) HasNeedlessElection(counters map[string]uint64) bool {
+// HasNeedlessElection reports whether one of the variant's trials had an election that a longer timeout may avoid: it
+// has deposed a leader that returned, or no event has stopped, partitioned or replaced the leader.
+func (v *Variant) HasNeedlessElection(t *Trial) bool {
 	events := param.Events.Of(v.Config)
 	isNeeded := events.IsAboutDowntime(param.Nodes.Of(v.Config)) || events.Has(eventscript.Action.MovesLeadership)
-	return counters[CounterElections] > 0 && !isNeeded
+	return t.Counters[CounterElections] > 0 && !isNeeded || v.CauseOf(t).Rule == RuleLongerTimeout
 }
 
 // AvoidsElections reports whether a variant has a longer election timeout, and none of the needless elections of its
@@ -85,11 +85,13 @@ func (r *Run) AvoidsElections(v *Variant) bool {
 		return false
 	}
 	baseline := r.Variant(r.Design.GroupOf(v.ID).Baseline)
-	hasElection := func(t *Trial) bool { return baseline.HasNeedlessElection(t.Counters) }
-	isCalm := func(t *Trial) bool { return t.Outcome == OutcomeOK && t.Counters != nil && !hasElection(t) }
+	isCalm := func(t *Trial) bool {
+		hasElection := baseline.HasNeedlessElection(t) || v.HasNeedlessElection(t)
+		return t.Outcome == OutcomeOK && (t.Counters != nil || t.Account != nil) && !hasElection
+	}
 	trials := r.TrialsOf(v.ID, TrialMeasured)
 	return len(trials) > 0 && xslices.All(trials, isCalm) &&
-		slices.ContainsFunc(r.TrialsOf(baseline.ID, TrialMeasured), hasElection)
+		slices.ContainsFunc(r.TrialsOf(baseline.ID, TrialMeasured), baseline.HasNeedlessElection)
 }
 
 // LabelOfChange names a change of the run's baseline as the user's software would; see [option.List.Label].

@@ -48,6 +48,8 @@ func pairCandidates(run *results.Run, r *answer.Result) []answer.Comparison {
 		switch v, gain := run.Variant(c.Variant), c.ClearGain(); {
 		case run.AvoidsElections(v):
 			timeouts = append(timeouts, c)
+		case gain != nil && v.Changes(setting.RoleGuarantee) && v.HasEvents():
+			timeouts = append(timeouts, *gain)
 		case gain != nil && v.Changes(setting.RoleHardware):
 			hardware = append(hardware, *gain)
 		case gain != nil && v.Changes(setting.RoleLoad):

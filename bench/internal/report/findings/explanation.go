@@ -33,8 +33,6 @@ var changeKinds = []struct {
 	{role: setting.RoleLoad, name: "load"},
 }
 
-const costOfTimeout = "slows a real failover"
-
 const foreignElection = "These results may not apply to your software: the baseline had an election, " +
 	"and the preset's elections are raftkv's."
 
@@ -80,8 +78,10 @@ func ofConfirmation(r *report.Report) report.Findings {
 	case result.Row(r.Run.Design.Groups[0].Baseline).Advice == answer.Failed:
 		text, remarks, t = concludeFailingLoad(r, result), describeLimits(r, result), curesTable(r, result)
 		remarks = append(remarks, optionNotes(r, curesOf(r, result, setting.RoleTuning)...)...)
-		if len(curesOf(r, result, setting.RoleGuarantee)) > 0 {
-			remarks = append(remarks, "A longer election timeout "+costOfTimeout+".")
+		for _, id := range curesOf(r, result, setting.RoleGuarantee) {
+			if from, to := electionTimeouts(r, id); to > from || to == 0 {
+				remarks = append(remarks, "The longer election timeout "+report.FailoverCost(from, to)+".")
+			}
 		}
 	case result.Baseline == r.Run.Design.Groups[0].Baseline && result.Confidence > 0:
 		text, t = concludeExplanation(r, result), changesTable(r, result)
@@ -111,9 +111,8 @@ func hasForeignElection(r *report.Report) bool {
 	baseline := &r.Run.Variants[0]
 	options := results.OptionsOf(r.Run.Presets)
 	_, hasTimeout := options.For(baseline.NameOf(param.ElectionTicks.Name), baseline.Config)
-	hasElection := func(t *results.Trial) bool { return baseline.HasNeedlessElection(t.Counters) }
 	return len(options) > 0 && !hasTimeout &&
-		slices.ContainsFunc(r.Run.TrialsOf(baseline.ID, results.TrialMeasured), hasElection)
+		slices.ContainsFunc(r.Run.TrialsOf(baseline.ID, results.TrialMeasured), baseline.HasNeedlessElection)
 }
 
 // changeOf returns the settings in which a variant differs from the baseline, with their notes.
@@ -230,6 +229,10 @@ func concludeExplanation(r *report.Report, result *answer.Result) string {
 	case result.Remedy != "":
 		return fmt.Sprintf("Try %s. It %s, but another %s may be better still.",
 			labelOf(r, pair.Variant), phrase.Change(pair), choiceNoun(r))
+	case pair != nil && pair.ClearGain() != nil && r.Run.Variant(pair.Variant).Changes(setting.RoleGuarantee) &&
+		r.Run.Variants[0].HasEvents():
+		instruction := r.Run.InstructionFor(changeOf(r, pair.Variant))
+		return fmt.Sprintf("%s. It %s.", phrase.Capitalize(instruction), phrase.Change(pair))
 	case result.MainTradeOff() != nil:
 		row := result.MainTradeOff()
 		return fmt.Sprintf("Trade-off: %s %s, but %s.",
@@ -306,13 +309,18 @@ func offerTimeout(r *report.Report, result *answer.Result) string {
 // describeTimeout words a comparison whose variant avoids elections. Its clients may wait longer all the same,
 // because the election replaced a leader that was stuck.
 func describeTimeout(r *report.Report, c *answer.Comparison) string {
-	cost := costOfTimeout
+	cost := report.FailoverCost(electionTimeouts(r, c.Variant))
 	if loss := c.ClearLoss(); loss != nil {
 		cost = phrase.Change(loss) + ", and " + cost
 	} else if gain := c.ClearGain(); gain != nil {
 		cost = phrase.Change(gain) + ", but " + cost
 	}
 	return fmt.Sprintf("To avoid the election, %s. That %s.", r.Run.InstructionFor(changeOf(r, c.Variant)), cost)
+}
+
+// electionTimeouts returns those of the baseline and of a variant in seconds. They are known only after a fault.
+func electionTimeouts(r *report.Report, id string) (fromS, toS float64) {
+	return r.Run.Variants[0].Recovery.ElectionTimeout.Seconds(), r.Run.Variant(id).Recovery.ElectionTimeout.Seconds()
 }
 
 // changesOf returns the comparisons of the changes with one role, from the best to the worst.
@@ -356,7 +364,7 @@ func describeOtherAttempts(r *report.Report, result *answer.Result) []string {
 	for _, params := range r.Run.Experiment.Explanation.Unconfirmed {
 		unconfirmed = append(unconfirmed, r.Run.LabelOfChange(param.Sorted(params)))
 	}
-	if len(unconfirmed) > 0 {
+	if len(unconfirmed) > 0 && !r.Run.Variants[0].HasEvents() { // after a fault, one trial shows mostly chance
 		notes = append(notes, "One trial also suggested a gain from "+humanize.List(unconfirmed)+".")
 	}
 

@@ -300,14 +300,14 @@ func TestAdviceCanBeFollowed(t *testing.T) {
 		"an election under a stalled disk": {
 			system: system{flags: "preset=etcd " + stall, calms: "ElectionTick=40", gains: gains{"ElectionTick=40": 0.5}},
 			want: "To avoid the election, raise --election-timeout from 1000 to 4000 ms. " +
-				"That lowers throughput by 50%, and slows a real failover.",
+				"That lowers throughput by 50%, and adds 3–6 s to a real failover.",
 			rows: []string{"timeout --election-timeout=4000 ms"},
 			next: "--set --election-timeout=4000",
 		},
 		"an election beside an option that helps": {
 			system: system{flags: "preset=etcd-raft " + stall, calms: "ElectionTick=40", gains: gains{"PreVote=true": 2}},
 			want: "Set PreVote to true. It raises throughput 2.0x. To avoid the election, " +
-				"raise ElectionTick from 10 to 40. That slows a real failover.",
+				"raise ElectionTick from 10 to 40. That adds 3–6 s to a real failover.",
 			rows: []string{"settings PreVote=true", "timeout ElectionTick=40"},
 		},
 
@@ -319,13 +319,13 @@ func TestAdviceCanBeFollowed(t *testing.T) {
 
 		"an election timeout in ticks": {
 			system: system{flags: "preset=etcd-raft " + stall, calms: "ElectionTick=40"},
-			want:   "To avoid the election, raise ElectionTick from 10 to 40. That slows a real failover.",
+			want:   "To avoid the election, raise ElectionTick from 10 to 40. That adds 3–6 s to a real failover.",
 			rows:   []string{"timeout ElectionTick=40"},
 		},
 		"an election that makes the load fail": {
 			system: system{flags: "preset=etcd " + stall, calms: "ElectionTick=40", cures: "ElectionTick=40"},
 			want: "The load fails as it is, but works with --election-timeout=4000 ms. " +
-				"A longer election timeout slows a real failover.",
+				"The longer election timeout adds 3–6 s to a real failover.",
 			rows: []string{"timeout --election-timeout=4000 ms"},
 		},
 		"an election that a longer timeout does not avoid": {

@@ -47,6 +47,7 @@ type screening struct {
 	started  time.Time
 	baseline *results.Trial    // nil before the first round
 	outlook  outlook           // set together with baseline
+	cause    results.Cause     // likewise
 	tried    []attempt         // those that had a trial
 	skipped  []results.Skipped // those that ran out of memory
 	skipErr  error             // that of the last one
@@ -61,6 +62,7 @@ type attempt struct {
 	parts                []experiment.Change // those that it combines, or else only itself
 	speedup, tailSpeedup float64
 	avoidsElections      bool
+	needsGain            bool // it changes a timeout for another purpose than that
 }
 
 func (a attempt) isCombination() bool { return len(a.parts) > 1 }
@@ -70,7 +72,7 @@ func (a attempt) makesOnly(c experiment.Change) bool { return slices.Equal(a.Fie
 func (a attempt) gains() bool { return a.speedup >= minSpeedup }
 
 func (a attempt) isPromising() bool {
-	if a.Role == setting.RoleGuarantee { // a longer timeout is not chosen for speed
+	if a.Role == setting.RoleGuarantee && !a.needsGain { // a longer election timeout is not chosen for speed
 		return a.avoidsElections
 	}
 	return a.gains() || a.speedup > 1/minSpeedup && a.tailSpeedup >= minTailSpeedup
@@ -124,13 +126,14 @@ func Screen(ctx context.Context, load *study.Runner, execute Executor, notify fu
 	return s.comparison(best, explanation), nil
 }
 
-// tryAll tries what the user can change. Under a library's preset, it turns to designs that the library lacks only if
-// none of its options helps.
+// tryAll tries what the user can change or, after a fault whose cause is known, what its rule names. Under a library's
+// preset, it turns to designs that the library lacks only if none of its options helps.
 func (s *screening) tryAll(ctx context.Context) ([]attempt, error) {
 	m := s.load.Matrix
 	// The reversals come first, because of two equal changes only the first is tried.
-	reversals := slices.DeleteFunc(m.Reversals(), s.wouldMislead)
-	changes := slices.DeleteFunc(m.Changes(s.baseline.Counters), s.wouldMislead)
+	reversals := slices.DeleteFunc(m.ConcerningRule(s.cause.Rule, m.Reversals()), s.wouldMislead)
+	changes := append(m.ConcerningRule(s.cause.Rule, m.Changes(s.baseline.Counters)), m.TimeoutChanges(s.cause)...)
+	changes = slices.DeleteFunc(changes, s.wouldMislead)
 	if !s.dependsOnMachine() {
 		changes = slices.DeleteFunc(changes, func(c experiment.Change) bool { return c.SavesOnlyCPU })
 	}
@@ -222,6 +225,7 @@ func (s *screening) measureBaseline(ctx context.Context) error {
 		e.SetMetric(metric)
 	}
 	s.baseline = t
+	s.cause = m.Variants[0].CauseOf(t)
 	s.outlook = newOutlook(s.load.Matrix, t, metric)
 	return nil
 }
@@ -273,6 +277,7 @@ func (s *screening) try(ctx context.Context, candidates ...[]experiment.Change) 
 			a.speedup, a.tailSpeedup = primary.Factor, secondary.Factor
 			a.params = run.Variant(id).Params
 			a.avoidsElections = run.AvoidsElections(run.Variant(id))
+			a.needsGain = s.cause.Rule == results.RuleShorterTimeout || s.cause.Rule == results.RuleDeadline
 			s.tried = append(s.tried, a)
 		}
 		attempts[i] = a
