@@ -78,6 +78,14 @@ func startBuggyNode(h *target.Host) (target.Node, error) {
 	case "other-leader":
 		log.Print("error injection is off")
 		settings.Leader = 2
+	case "deaf": // node 3 runs without serving after its restart, and says why only once
+		if h.ID == 1 {
+			time.AfterFunc(120*time.Millisecond, func() { log.Print(strings.Repeat("error: node 3 is silent\n", 5)) })
+		}
+		if h.ID == 3 && h.Saved != nil {
+			log.Print("error: the log is locked")
+			_ = h.Listener.Close()
+		}
 	case "background-panic":
 		time.AfterFunc(time.Millisecond, func() { panic("in the background") })
 	case "leak":
@@ -337,6 +345,14 @@ func TestPutsThatAreNotDurable(t *testing.T) {
 			assert.Equal(t, isVerified, strings.Contains(strings.Join(run.Violations(), "\n"), fact))
 		}
 	}
+}
+
+func TestStallAfterARestartQuotesWhatFollowedIt(t *testing.T) {
+	useHostedTargets(t)
+	trial, log := measureBug(t, "simulated", "deaf", ", events: kill 3 at 10ms; restart killed at 250ms")
+	assert.Contains(t, log, "node 3 is silent")
+	assert.Contains(t, trial.Problem, "not advancing")
+	assert.Contains(t, trial.Problem, "the log is locked")
 }
 
 func TestLoadDoesNotWaitForFsyncsThatNeverCome(t *testing.T) {

@@ -20,7 +20,7 @@ var (
 	// unreachablePattern matches the complaints about a peer that is down.
 	unreachablePattern = regexp.MustCompile(`(?i)connection (refused|reset)|failed to contact`)
 	// eventPattern matches the line that the lab writes into the logs for each event.
-	eventPattern = regexp.MustCompile(`(?m)^raftbench: .* at [0-9.]+ s, .*$`)
+	eventPattern = regexp.MustCompile(`(?m)^` + notePrefix + `.* at [0-9.]+ s, .*$`)
 	// numberPattern matches what differs between the repetitions of a message: times, indexes and IDs.
 	numberPattern = regexp.MustCompile(`[0-9a-f]*[0-9][0-9a-f.]*`)
 )
