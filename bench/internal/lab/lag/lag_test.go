@@ -279,7 +279,7 @@ func TestNoNodeCatchesUpBeforeThereIsALeader(t *testing.T) {
 		nodes := cluster.Adopt([]string{"a", "b", "c"}, nil, nil)
 		observe := func(_ context.Context, n *cluster.Node) (*driver.Observation, error) {
 			s := clock()
-			if s < 1 {
+			if s <= 1 { // a regular sample coincides with the return
 				return nil, errors.New("no response")
 			}
 			o := &driver.Observation{IsLeader: n.ID == 1 && s >= electedS}
