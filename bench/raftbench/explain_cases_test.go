@@ -95,7 +95,7 @@ func TestExplainNamesTheKnownRemedy(t *testing.T) {
 			events: "stall-disk leader at 1s for 2s",
 			// The time of the election is random, and decides whether so many puts fail that the baseline is excluded.
 			want: `(To avoid the election, raise --election-timeout from 1000 to |works with --election-timeout=)4000 ms\. ` +
-				`[^.]*slows a real failover`,
+				`[^.]*adds 3–6 s to a real failover`,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -113,7 +113,8 @@ func deposesLeader(facts []Fact, f Fact, target Recovery) Cause {
 }
 
 func isDeposed(facts []Fact, f Fact, target Recovery) Cause {
-	silences := f.Action.TakesNodeOut() && f.Peer == 0 && !(f.Action.ChangesDisk() && target.HeartbeatsSkipDisk)
+	sparesHeartbeats := f.Action.ChangesDisk() && target.HeartbeatsSkipDisk
+	silences := f.Action.TakesNodeOut() && f.Peer == 0 && !sparesHeartbeats
 	if !silences || f.LengthS == 0 || f.LengthS > maxGapTimeouts*target.timeoutS() {
 		return Cause{}
 	}

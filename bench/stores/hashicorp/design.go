@@ -42,7 +42,7 @@ func recovery(s *Settings) target.Recovery {
 		TimeoutSettings:    []string{"HeartbeatTimeout"},
 		HeartbeatsSkipDisk: true,
 		FixedBackoff:       10 * time.Millisecond << 10, // it begins at 10 ms, and doubles ten times
-		RetentionSettings:  []string{"TrailingLogs"},
+		RetentionSettings:  []string{"TrailingLogs", "SnapshotThreshold", "SnapshotInterval"},
 	}
 	// These follow HeartbeatTimeout unless they are set.
 	if s.ElectionTimeout > 0 {
