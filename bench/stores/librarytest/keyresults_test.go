@@ -97,8 +97,9 @@ var keyResults = []keyResult{
 		change: "**3.** Chunks of 64 KiB instead of 32 KiB, in real time", metric: results.MetricThroughput,
 		load: "--storage memory --value-size 2MiB -c 2 --keys 4 --repetitions 8 --chunk-size 32KiB,64KiB",
 		variants: map[string]string{ // the others have no grpc-go
-			raftkv:          "",
-			etcdRaftPreset:  "--topology in-process --chunking fragment --set snapshot-count=20 --set snapshot-catchup-entries=20",
+			raftkv: "",
+			etcdRaftPreset: "--topology in-process --chunking fragment --set snapshot-count=100 " +
+				"--set snapshot-catchup-entries=200",
 			hashicorpPreset: "--topology in-process --set transport=grpc --max-message-size 8MiB",
 		},
 	},
@@ -204,6 +205,8 @@ func formatChange(t *testing.T, r *report.Report) string {
 		return "both overloaded"
 	case changed.Overloaded:
 		return "overloaded"
+	case changed.Limit.IsAboutFollower():
+		return "a follower falls behind"
 	case c.Problem != nil && c.Problem.Kind == answer.ProblemLimit:
 		return "stalls"
 	case r.Run.Design.IsAbout(results.MetricDowntime): // its length says more than its ratio
