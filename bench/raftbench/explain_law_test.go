@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/analysis/answer"
+	"raftlab/bench/internal/experiment/arithmetic"
 	"raftlab/bench/internal/report/findings"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/param"
@@ -22,6 +23,13 @@ func checkAdviceIsSafe(t *testing.T, run *results.Run, result *answer.Result) {
 	for _, row := range result.Rows {
 		v := run.Variant(row.Variant)
 		isOffered := v.Changes(setting.RoleTuning) && row.Advice != answer.Failed
+		if v.Hosted { // a library's log has other limits, so the sizes must speak for it
+			if v.ID == result.Remedy || isOffered {
+				spec := expandRequest(t, findings.NextRequest(run.Request, v)).Variants[0].Spec()
+				assert.True(t, arithmetic.MessageLimitsOf(spec, true).AppendsFit(), v.Name)
+			}
+			continue
+		}
 		isSplit := transport.LookupChunking(param.Chunking.Of(v.Config)).SplitsAppends()
 		if v.ID == result.Remedy || isOffered && !isSplit {
 			checkJoinAfterBacklog(t, run, v)

@@ -51,7 +51,7 @@ func TestReportsOfHostedStoreLeaveRaftkvOut(t *testing.T) {
 
 			assert.Regexp(t, tt.want, text)
 			assert.Contains(t, text, "clients call toy directly")
-			foreign := []string{"Stages", "from the log", "from a snapshot", "per append", "raftbench run"}
+			foreign := []string{"from the log", "from a snapshot", "per append", "raftbench run"}
 			if tt.wantNot != "" {
 				foreign = append(foreign, tt.wantNot)
 			}

@@ -8,8 +8,8 @@ import (
 )
 
 // FitTo removes the values of a built-in experiment that a target's own settings cannot have, such as chunking=paced.
-// They are meant for raftkv. A fixed one and the 0 that stands for raftkv's default become the target's default. Call it
-// after [Experiment.UseNamesOf]. d may be nil.
+// They are meant for raftkv. A fixed one and the 0 that stands for raftkv's default become the target's default.
+// Call it after [Experiment.UseNamesOf]. d may be nil.
 func (e *Experiment) FitTo(d *driver.Driver) {
 	if e.IsUsersFile || d == nil || d.Settings == nil {
 		return

@@ -15,8 +15,8 @@ const (
 	simulatedDiskDelay = time.Millisecond
 )
 
-// setDefaultHardware applies these defaults to a simulation or a library, except where the given fields have a value for all
-// nodes. With sync=never, the disk is just as slow, because a node still syncs its snapshots.
+// setDefaultHardware applies these defaults to a simulation or a library, except where the given fields have a value
+// for all nodes. With sync=never, the disk is just as slow, because a node still syncs its snapshots.
 func (c *candidate) setDefaultHardware(given Fields) {
 	s := &c.settings
 	isSimulated := s.Cluster.Topology == cluster.Simulated
