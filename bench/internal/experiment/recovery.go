@@ -43,6 +43,7 @@ func (v *Variant) recovery() results.Recovery {
 		ElectionTimeout:    known.ElectionTimeout,
 		LeaderLease:        known.LeaderLease,
 		HeartbeatsSkipDisk: known.HeartbeatsSkipDisk,
+		DiskGrace:          known.DiskGrace,
 		FixedBackoff:       known.FixedBackoff,
 		Settings:           map[results.TuningRule][]string{},
 	}
@@ -59,6 +60,12 @@ func (v *Variant) recovery() results.Recovery {
 	}
 	for rule, names := range ruleSettings {
 		add(rule, names)
+	}
+	if v.Setting(v.NameOf("pre-vote")) == "true" { // a remedy that the variant has already is none
+		delete(r.Settings, results.RulePreVote)
+	}
+	if v.LeaderHas(param.LoopEarlyApply) {
+		r.Settings[results.RuleDiskTimeout] = []string{}
 	}
 	add(results.RuleLongerTimeout, known.TimeoutSettings)
 	add(results.RuleShorterTimeout, known.TimeoutSettings)

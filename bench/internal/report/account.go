@@ -104,6 +104,9 @@ func figureOf(t *results.Trial, f results.Fact) string {
 	case results.FactWaited:
 		return "waited " + length
 	case results.FactCaughtUp:
+		if f.OutlastsLoad {
+			sent = phrase.Join(", ", sent, "after the load")
+		}
 		return phrase.Join(", ", "catch-up "+length, sent)
 	case results.FactBehind:
 		return phrase.Join(", ", "after "+length, sent)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"time"
 
@@ -32,8 +33,8 @@ func (r *Report) explainCause(v *results.Variant, c results.Cause) string {
 	case results.RuleLongerTimeout:
 		timeoutS := v.Recovery.ElectionTimeout.Seconds()
 		return fmt.Sprintf("The leader was deposed, although it returned after %s. To keep it, the election timeout "+
-			"must exceed that gap: %s. That %s.",
-			length, cmp.Or(r.scaleTimeouts(v, c), "raise it"), FailoverCost(timeoutS, c.Factor*timeoutS))
+			"must exceed that gap: %s. That %s.%s",
+			length, cmp.Or(r.scaleTimeouts(v, c), "raise it"), FailoverCost(timeoutS, c.Factor*timeoutS), leaseNote(v, c))
 	case results.RuleShorterTimeout:
 		if instruction := r.scaleTimeouts(v, c); instruction != "" {
 			return stuck + "Its heartbeats wait for the disk, so a shorter election timeout would replace it: " +
@@ -42,12 +43,16 @@ func (r *Report) explainCause(v *results.Variant, c results.Cause) string {
 		return stuck + "If its heartbeats wait for the disk, a shorter election timeout would replace it. " +
 			"Otherwise, time out the log store."
 	case results.RuleDiskTimeout:
-		advice := "time out the log store, and step down if it fails"
 		if len(options) > 0 {
-			advice = "with " + param.LoopEarlyApply.Flag() + ", the followers can commit without it"
+			return stuck + "With " + param.LoopEarlyApply.Flag() + ", the followers can commit without it."
 		}
-		return stuck + "Its heartbeats do not wait for the disk, so no election timeout helps: " + advice + "."
+		return stuck + "Its heartbeats do not wait for the disk, so no election timeout helps: " +
+			"time out the log store, and step down if it fails."
 	case results.RulePreVote:
+		if f.Kind == results.FactSteppedDown {
+			return fmt.Sprintf("Node %d did not hear from the leader, and deposed it with an election. To prevent that, %s.",
+				f.Node, option("turn on", "use pre-votes"))
+		}
 		return fmt.Sprintf("Node %d had raised its term while it was cut off, and deposed the leader when it returned. "+
 			"To prevent that, %s.", f.Node, option("turn on", "use pre-votes"))
 	case results.RuleBackoff:
@@ -57,7 +62,7 @@ func (r *Report) explainCause(v *results.Variant, c results.Cause) string {
 				"and no option changes that.", v.Target(), humanize.Seconds(backoff.Seconds()))
 		}
 		return waited + "A transport does that if it backs off after failed RPCs or connections: " +
-			option("lower", "lower the limit of its backoff") + "."
+			option("lower", "lower the limit of the backoff in your own code") + "."
 	case results.RuleRetention:
 		raise := option("raise", "retain more entries")
 		if f.Count > 1 {
@@ -80,6 +85,16 @@ func (r *Report) explainCause(v *results.Variant, c results.Cause) string {
 			f.Node, humanize.Percent(f.LinkBusy))
 	}
 	return ""
+}
+
+// leaseNote returns a sentence about a leader's lease that the lab derives from the timeouts, but its library does not.
+func leaseNote(v *results.Variant, c results.Cause) string {
+	lease, name := v.Recovery.LeaderLease, v.NameOf("leader-lease-timeout")
+	if lease == 0 || c.Factor == 0 || v.Setting(name) == "" || slices.Contains(v.Recovery.Settings[c.Rule], name) {
+		return ""
+	}
+	return fmt.Sprintf(" The leader's lease ends first, so in your own service, also raise %s from %v to %v.",
+		name, lease, time.Duration(c.Factor*float64(lease)))
 }
 
 // optionsFor returns what the user's software calls the settings of a rule. It omits those that a preset has no

@@ -40,6 +40,8 @@ type Fact struct {
 	// Term and Count depend on the kind.
 	Term  uint64 `json:"term,omitempty"`
 	Count uint64 `json:"count,omitempty"`
+	// IsIndispensable reports that the other nodes had no quorum without a stuck leader.
+	IsIndispensable bool `json:"indispensable,omitempty"`
 	Transfer
 }
 

@@ -30,6 +30,8 @@ type Recovery struct {
 	LeaderLease time.Duration `json:"leader_lease_ns,omitempty"`
 	// HeartbeatsSkipDisk reports that a leader sends heartbeats while it waits for an fsync.
 	HeartbeatsSkipDisk bool `json:"heartbeats_skip_disk,omitempty"`
+	// DiskGrace is for how long it does so otherwise.
+	DiskGrace time.Duration `json:"disk_grace_ns,omitempty"`
 	// FixedBackoff is the longest pause after failed appends, if no setting changes that.
 	FixedBackoff time.Duration `json:"fixed_backoff_ns,omitempty"`
 	// Settings names the target's settings to which each rule applies, beginning with the most important one. A rule
@@ -73,7 +75,7 @@ func (v *Variant) CauseOf(t *Trial) Cause { return FindCause(t.Account, v.Recove
 // a node that stays behind, then an outage, and then a slow catch-up.
 func FindCause(account []Fact, target Recovery) Cause {
 	for _, rule := range []func(facts []Fact, f Fact, target Recovery) Cause{
-		staysBehind, deposesLeader, isDeposed, isStuck, waitsForLeader, needsSnapshot,
+		staysBehind, deposesLeader, campaignsAlone, isDeposed, isStuck, waitsForLeader, needsSnapshot,
 	} {
 		for _, f := range account {
 			if c := rule(account, f, target); c.Rule != "" {
@@ -112,6 +114,32 @@ func deposesLeader(facts []Fact, f Fact, target Recovery) Cause {
 	return Cause{Rule: RulePreVote, Evidence: f}
 }
 
+// campaignsAlone finds a leader that fell without a fault of its own, while one follower had not heard from it for an
+// election timeout. Without pre-votes, that follower's election spreads its term before any sample can show its source.
+func campaignsAlone(facts []Fact, f Fact, target Recovery) Cause {
+	if f.Kind != FactSteppedDown || len(target.Settings[RulePreVote]) == 0 {
+		return Cause{}
+	}
+	for _, gap := range facts {
+		node, fromS := gap.Node, gap.OffsetS
+		switch {
+		case gap.IsCatchUp() && !gap.IsEmpty:
+			fromS -= gap.LengthS
+		case gap.Action != "" && gap.Peer == f.Node:
+		case gap.Action != "" && gap.Peer != 0 && gap.Node == f.Node:
+			node = gap.Peer
+		default:
+			continue
+		}
+		isTimely := fromS+target.timeoutS()/2 <= f.OffsetS && f.OffsetS <= fromS+gap.LengthS
+		if node != f.Node && isTimely && !hasOtherEvent(facts, gap, fromS+sameChangeS, f.OffsetS) {
+			f.Node, f.Peer = node, f.Node
+			return Cause{Rule: RulePreVote, Evidence: f}
+		}
+	}
+	return Cause{}
+}
+
 func isDeposed(facts []Fact, f Fact, target Recovery) Cause {
 	sparesHeartbeats := f.Action.ChangesDisk() && target.HeartbeatsSkipDisk
 	silences := f.Action.TakesNodeOut() && f.Peer == 0 && !sparesHeartbeats
@@ -139,10 +167,10 @@ func isDeposed(facts []Fact, f Fact, target Recovery) Cause {
 }
 
 func isStuck(_ []Fact, f Fact, target Recovery) Cause {
-	if f.Kind != FactStuck {
+	if f.Kind != FactStuck || f.IsIndispensable {
 		return Cause{}
 	}
-	longestS := 2 * target.ElectionTimeout.Seconds() // followers wait for one to two timeouts
+	longestS := (target.DiskGrace + 2*target.ElectionTimeout).Seconds() // followers wait for one to two timeouts
 	if outlastsTimeout := longestS > 0 && f.LengthS > gapMargin*longestS; outlastsTimeout || target.HeartbeatsSkipDisk {
 		return Cause{Rule: RuleDiskTimeout, Evidence: f}
 	}

@@ -27,10 +27,9 @@ func design(settings any) target.Design {
 		},
 		RetainedEntries: s.CatchUpEntries,
 		Recovery: target.Recovery{
-			ElectionTimeout:    s.electionTimeout(),
-			TimeoutSettings:    []string{"ElectionTick"},
-			HeartbeatsSkipDisk: s.AsyncStorageWrites,
-			RetentionSettings:  []string{"snapshot-catchup-entries", "snapshot-count"},
+			ElectionTimeout:   s.electionTimeout(),
+			TimeoutSettings:   []string{"ElectionTick"},
+			RetentionSettings: []string{"snapshot-catchup-entries", "snapshot-count"},
 		},
 	}
 	appendSize := setting.Size(s.appendSize())
@@ -48,7 +47,9 @@ func design(settings any) target.Design {
 	if s.InflightReadRounds > 0 {
 		d.Raftkv["inflight-read-rounds"] = strconv.Itoa(s.InflightReadRounds)
 	}
-	if !s.AsyncStorageWrites { // each Ready waits for an fsync, and holds only so many committed entries
+	if s.AsyncStorageWrites {
+		d.Recovery.DiskGrace = s.electionTimeout() // see waitForStalledDisk
+	} else { // each Ready waits for an fsync, and holds only so many committed entries
 		d.Raftkv["raft-loop"] = "blocking"
 		d.ApplySize = cmp.Or(s.MaxCommittedSizePerReady, appendSize)
 		d.ApplySetting = "MaxCommittedSizePerReady"

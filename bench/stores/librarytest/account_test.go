@@ -48,6 +48,23 @@ func TestEachRuleIsNamedWithItsOption(t *testing.T) {
 			flags: etcdRaftPreset + light + " -d 9s", events: "partition follower at 1s for 4s",
 			want: "deposed the leader when it returned. To prevent that, turn on PreVote.",
 		},
+		"a follower that is cut off from the leader alone": {
+			flags: etcdRaftPreset + light + " -d 6s", events: "partition 1 from 2 at 1s for 4s",
+			want: "Node 2 did not hear from the leader, and deposed it with an election. To prevent that, turn on PreVote.",
+		},
+		"a lease that the library does not derive": {
+			flags: hashicorpPreset + light + " -d 4s", events: "partition leader at 200ms for 800ms",
+			want: "also raise LeaderLeaseTimeout from 500ms to 1s.",
+		},
+		"a leader that falls silent late": {
+			flags: etcdRaftPreset + light + " --set AsyncStorageWrites=true -d 4s", events: "stall-disk leader at 1s for 1500ms",
+			want: "a shorter election timeout would replace it: lower ElectionTick from 10 to 5",
+		},
+		"a limit of package transport": {
+			flags:  etcdRaftPreset + light + " --set PreVote=true --max-message-size 32KiB --value-size 4KiB -d 9s",
+			events: restarted + "3s",
+			want:   "Every append must fit: lower MaxSizePerMsg, or raise max-message-size.",
+		},
 		"a backoff": {
 			flags: hashicorpPreset + light + " -d 25s", events: restarted + "12s",
 			want: "backs off for up to 10.2 s after failed appends, and no option changes that.",
@@ -82,6 +99,20 @@ func TestEachRuleIsNamedWithItsOption(t *testing.T) {
 			assert.Contains(t, strings.Join(strings.Fields(output), " "), tt.want)
 		})
 	}
+}
+
+// No other node could lead or commit, so neither a timeout nor another loop would help.
+func TestStuckLeaderWithoutAQuorumGetsNoAdvice(t *testing.T) {
+	_, output, _ := tryRun(t, etcdRaftPreset+" --cores 0 --rate 20 --keys 10 --set ElectionTick=40 -d 6s",
+		"kill follower at 500ms; stall-disk leader at 1s for 3s")
+	assert.Contains(t, output, "still led, and had committed nothing")
+	assert.NotContains(t, output, "=> The leader stayed")
+}
+
+func TestStallThatDelaysNoRequestHasNoDowntime(t *testing.T) {
+	trial := simulate(t, 1, "--topology simulated --storage wal --raft-loop early-apply --rate 100 --keys 10 -d 3s",
+		"stall-disk leader at 1s for 800ms")[0]
+	assert.True(t, trial.NoDowntime)
 }
 
 func TestExplainTriesOnlyTheTimeoutOfALeaderThatReturned(t *testing.T) {

@@ -171,7 +171,23 @@ func (t *Trial) findStuckLeader(stall results.Event, leaders []uint64) []results
 	f := newFact(results.FactStuck, t.Samples[end-1].offsetS, stall.Node,
 		"node %d still led, and had committed nothing", stall.Node)
 	f.LengthS = endS - sinceS
+	f.IsIndispensable = !t.haveQuorumWithout(stall.Node, t.Samples[end-1])
 	return []results.Fact{f}
+}
+
+// haveQuorumWithout reports whether a majority of the initial nodes is up in a sample, and has no fault, besides one.
+func (t *Trial) haveQuorumWithout(node uint64, s Sample) bool {
+	healthy := 0
+	for id := range t.Samples[0].nodes {
+		_, isUp := s.nodes[id]
+		hasFault := slices.ContainsFunc(t.Events, func(e results.Event) bool {
+			return e.Action.HoldsBackNode() && e.Node == id && e.OffsetS <= s.offsetS && s.offsetS < e.OffsetS+e.LengthS
+		})
+		if id != node && isUp && !hasFault {
+			healthy++
+		}
+	}
+	return 2*healthy > len(t.Samples[0].nodes)
 }
 
 func (t *Trial) describeDowntime() []results.Fact {

@@ -13,14 +13,19 @@ const firstLeader = 1
 // returns, while a cluster with the given number of voters keeps serving. A script that may take
 // the leader or the quorum away is about downtime instead, although its nodes catch up too.
 func (sc Script) IsAboutCatchUp(voters int) bool {
-	return sc.SparesLeader(voters) && sc.seenByLeader().HasCatchUp()
+	return sc.sparesLeader(voters) && sc.seenByLeader().HasCatchUp()
 }
 
-// SparesLeader reports whether a script leaves the leader in place, with a quorum of the given number of voters.
-func (sc Script) SparesLeader(voters int) bool {
+// sparesLeader reports whether a script leaves the leader in place, with a quorum of the given number of voters.
+func (sc Script) sparesLeader(voters int) bool {
 	sc = sc.seenByLeader()
 	stopsService := func(step Step) bool { return sc.stopsService(step, voters) }
 	return !slices.ContainsFunc(sc, stopsService) && !sc.Has(Action.MovesLeadership)
+}
+
+// ForcesFailover reports whether a script is about downtime, or moves the leadership.
+func (sc Script) ForcesFailover(voters int) bool {
+	return sc.IsAboutDowntime(voters) || sc.Has(Action.MovesLeadership)
 }
 
 // IsAboutDowntime reports whether a script kills, pauses or partitions the leader, or so many of the given
