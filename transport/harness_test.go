@@ -312,11 +312,13 @@ func (s *testServer) drainedTraffic(t testing.TB, id uint64) traffic {
 	t.Helper()
 	s.waitFor(t, "an empty queue", func() bool { return s.peerStatsFor(id).QueueBytes == 0 })
 	p := s.peerStatsFor(id)
+	var unreachable int
+	s.withLock(func() { unreachable = s.unreachable[id] }) // another peer may be reported meanwhile
 	return traffic{
 		messages:    p.MessagesSent.Load(),
 		dropped:     p.dropped(),
 		rejected:    p.RejectedTooLarge.Load(),
-		unreachable: uint64(s.unreachable[id]),
+		unreachable: uint64(unreachable),
 		problem:     p.Problem,
 	}
 }

@@ -85,6 +85,7 @@ func (c *tightCluster) retryPut(key int) time.Duration {
 // setHeadroom sizes a node's disk so that the WAL can grow by headroom bytes after a snapshot, before the
 // node rejects writes.
 func (c *tightCluster) setHeadroom(id uint64, headroom int64) {
+	synctest.Wait() // CheckSpace measures nothing while the WAL is being written
 	c.disks[id].SetCapacity(2*tightDataSize + tightMargin + headroom)
 	c.members[id-1].disk.CheckSpace()
 }
