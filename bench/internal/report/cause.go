@@ -49,7 +49,7 @@ func (r *Report) explainCause(v *results.Variant, c results.Cause) string {
 		return stuck + "Its heartbeats do not wait for the disk, so no election timeout helps: " +
 			"time out the log store, and step down if it fails."
 	case results.RulePreVote:
-		if f.Kind == results.FactSteppedDown {
+		if f.Kind != results.FactHigherTerm {
 			return fmt.Sprintf("Node %d did not hear from the leader, and deposed it with an election. To prevent that, %s.",
 				f.Node, option("turn on", "use pre-votes"))
 		}

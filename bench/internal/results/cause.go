@@ -117,23 +117,27 @@ func deposesLeader(facts []Fact, f Fact, target Recovery) Cause {
 // campaignsAlone finds a leader that fell without a fault of its own, while one follower had not heard from it for an
 // election timeout. Without pre-votes, that follower's election spreads its term before any sample can show its source.
 func campaignsAlone(facts []Fact, f Fact, target Recovery) Cause {
-	if f.Kind != FactSteppedDown || len(target.Settings[RulePreVote]) == 0 {
+	if f.Kind != FactSteppedDown && f.Kind != FactElected || len(target.Settings[RulePreVote]) == 0 {
 		return Cause{}
+	}
+	leader := cmp.Or(f.Peer, f.Node)
+	if loss, _ := lossOfLeadership(facts, leader, 0); f.Kind == FactElected && loss < f.OffsetS {
+		return Cause{} // it had stepped down before
 	}
 	for _, gap := range facts {
 		node, fromS := gap.Node, gap.OffsetS
 		switch {
 		case gap.IsCatchUp() && !gap.IsEmpty:
 			fromS -= gap.LengthS
-		case gap.Action != "" && gap.Peer == f.Node:
-		case gap.Action != "" && gap.Peer != 0 && gap.Node == f.Node:
+		case gap.Action != "" && gap.Peer == leader:
+		case gap.Action != "" && gap.Peer != 0 && gap.Node == leader:
 			node = gap.Peer
 		default:
 			continue
 		}
 		isTimely := fromS+target.timeoutS()/2 <= f.OffsetS && f.OffsetS <= fromS+gap.LengthS
-		if node != f.Node && isTimely && !hasOtherEvent(facts, gap, fromS+sameChangeS, f.OffsetS) {
-			f.Node, f.Peer = node, f.Node
+		if node != leader && isTimely && !hasOtherEvent(facts, gap, fromS+sameChangeS, f.OffsetS) {
+			f.Node, f.Peer = node, leader
 			return Cause{Rule: RulePreVote, Evidence: f}
 		}
 	}

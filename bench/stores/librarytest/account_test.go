@@ -49,7 +49,7 @@ func TestEachRuleIsNamedWithItsOption(t *testing.T) {
 			want: "deposed the leader when it returned. To prevent that, turn on PreVote.",
 		},
 		"a follower that is cut off from the leader alone": {
-			flags: etcdRaftPreset + light + " -d 6s", events: "partition 1 from 2 at 1s for 4s",
+			flags: etcdRaftPreset + light + " -d 12s", events: "partition 1 from 2 at 1s for 10s",
 			want: "Node 2 did not hear from the leader, and deposed it with an election. To prevent that, turn on PreVote.",
 		},
 		"a lease that the library does not derive": {
