@@ -43,7 +43,8 @@ func Of(t Trial) []results.Fact {
 	for _, e := range t.Events {
 		f := results.Fact{Event: e}
 		switch {
-		case e.Kind == results.FactElected && adoptElection(changes, e):
+		case e.Kind == results.FactElected && len(t.Samples) > 0:
+			adoptElection(changes, e)
 			continue
 		case e.IsCatchUp():
 			var steps []results.Fact
@@ -121,19 +122,18 @@ func describeElection(offsetS float64, previous, next, previousTerm, term uint64
 	return f
 }
 
-// adoptElection reports whether the samples show the election of an event too. It then keeps the earlier time, because
-// the injector polls more often than some nodes are sampled.
-func adoptElection(changes []results.Fact, e results.Event) bool {
+// adoptElection gives an election the time of its event if that is earlier, because the injector polls more often than
+// some nodes are sampled. An election that the samples lack was none: a node of an earlier term has claimed to lead.
+func adoptElection(changes []results.Fact, e results.Event) {
 	for i := range changes {
 		c := &changes[i]
 		if c.Kind == results.FactElected && c.Node == e.Node && math.Abs(c.OffsetS-e.OffsetS) <= sameElectionS {
 			if i == 0 || changes[i-1].OffsetS <= e.OffsetS {
 				c.OffsetS = min(c.OffsetS, e.OffsetS)
 			}
-			return true
+			return
 		}
 	}
-	return false
 }
 
 // span returns the range of the samples from one time to another.
