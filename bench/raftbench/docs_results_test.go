@@ -24,7 +24,7 @@ func TestKeyResults(t *testing.T) {
 		advice      string
 		hasChange   bool
 	}{
-		{number: 1, path: "README.md", start: "**1. ", advice: "MaxSizePerMsg=32768 stalls on appends above 32KiB"},
+		{number: 1, path: "README.md", start: "**1. ", advice: "MaxSizePerMsg=32KiB stalls on appends above 32KiB"},
 		{number: 2, path: "README.md", start: "**2. ", advice: "Keep peer-transport=stream", hasChange: true},
 		{number: 4, path: tuning, start: "### Pacing large writes", advice: "Use chunking=paced", hasChange: true},
 		{number: 5, path: tuning, start: "### Waiting for more writes", advice: "Use batching=adaptive", hasChange: true},

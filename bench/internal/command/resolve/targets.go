@@ -2,6 +2,7 @@ package resolve
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 
 	"raftlab/bench/internal/driver"
@@ -12,11 +13,13 @@ import (
 
 // targetsOf returns the sorted names of the targets that a request measures.
 func targetsOf(req request.Request, targets *driver.Registry) []string {
+	var names []string
 	e, err := experiment.Load(cmp.Or(req.Experiment, experiment.PlainLoad), targets)
-	if err != nil { // the resolver then finds the same error
-		return targets.Names()
+	if err == nil {
+		names = e.Targets()
+	} else if mistake, ok := errors.AsType[*experiment.DocumentError](err); ok { // the resolver reports it
+		names = mistake.Targets
 	}
-	names := e.Targets()
 	for _, p := range req.Presets {
 		if name, ok := p.Settings[param.Target.Name]; ok {
 			names = []string{name}
