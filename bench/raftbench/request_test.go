@@ -121,6 +121,7 @@ func TestTheCommandOfARemedyGivesItsSettings(t *testing.T) {
 	}
 	for _, args := range testutil.FewIfShort(t, loadsToExplain(t)) {
 		r := parseRequest(t, strings.Fields(args+" --explain")...).Without("topology")
+		r = resolve.WithOwnNames(r, withLibraries()) // as a run records it
 		load := expandRequest(t, r)
 		m, _ := load.WithChanges(slices.Concat(load.Reversals(), load.Changes(counters)))
 		require.Greater(t, len(m.Variants), 10, args)

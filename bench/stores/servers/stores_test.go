@@ -155,8 +155,8 @@ func TestGuarantees(t *testing.T) {
 	assert.Equal(t, map[string][]string{
 		"etcd":       {"consistency", "heartbeat-interval", "election-timeout"},
 		"nats":       {"direct-get", "no-fast-producer-stall", "history"},
-		"hashicorp":  {"heartbeat-timeout", "election-timeout", "leader-lease-timeout"},
-		"etcd-raft":  {"tick", "election-tick"},
+		"hashicorp":  {"Timeout", "HeartbeatTimeout", "ElectionTimeout", "LeaderLeaseTimeout"},
+		"etcd-raft":  {"tick", "ElectionTick"},
 		"dragonboat": {"rtt-millisecond"},
 	}, guarantees)
 }
