@@ -98,7 +98,8 @@ var keyResults = []keyResult{
 		load: "--storage memory --value-size 2MiB -c 2 --keys 4 --repetitions 8 --chunk-size 32KiB,64KiB",
 		variants: map[string]string{ // the others have no grpc-go
 			raftkv: "",
-			etcdRaftPreset: "--topology in-process --chunking fragment --set snapshot-count=100 " +
+			// Of two followers on a busy CPU, one falls behind now and then, with either size.
+			etcdRaftPreset: "--topology in-process --nodes 2 --chunking fragment --set snapshot-count=100 " +
 				"--set snapshot-catchup-entries=200",
 			hashicorpPreset: "--topology in-process --set transport=grpc --max-message-size 8MiB",
 		},
