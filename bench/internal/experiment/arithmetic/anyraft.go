@@ -33,10 +33,10 @@ func ofAnyRaft(s *variant.Spec) results.Arithmetic {
 		acks = append(acks, m.untilAck(f, 1))
 	}
 	interfaces := m.interfaceLimits(slices.Clone(nodes[1:]))
-	majority := nthLowest(nodes, m.quorum+1, func(l limits) float64 { return -l.lowest() })
+	majority := decidingNode(&m.Cluster, nodes, limits.secondsPerOp)
 
 	toLeader := steps{once("client's round trip", 2*m.Cluster.ClientDelayOf(m.leader.id).Seconds())}
-	latency := m.meanOf(append(toLeader, nthLowest(acks, m.quorum+1, steps.total)...), m.readLatency())
+	latency := m.meanOf(append(toLeader, decidingNode(&m.Cluster, acks, steps.total)...), m.readLatency())
 	return results.Arithmetic{
 		Ceilings:   lowestOfEachSetting(slices.Concat(majority, interfaces, m.clientLimitsFor(latency))),
 		MinLatency: latency.estimate(),

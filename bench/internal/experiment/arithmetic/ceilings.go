@@ -31,6 +31,9 @@ func (l limits) lowest() float64 {
 	return lowest
 }
 
+// secondsPerOp returns the time between two operations at the lowest ceiling, or 0 if there is none.
+func (l limits) secondsPerOp() float64 { return 1 / l.lowest() }
+
 // ceilings returns the lowest ceiling of each setting that has one, beginning with the lowest of all.
 func (m *model) ceilings() []results.Ceiling {
 	var all limits
@@ -59,14 +62,13 @@ func lowestOfEachSetting(all limits) []results.Ceiling {
 // every quorum needs it.
 func (m *model) quorumLimits(followers []limits) limits {
 	leader := m.diskLimits(&m.leader, m.perProposal())
-	slowness := func(l limits) float64 { return -l.lowest() }
 	switch {
 	case m.quorum == 0:
 		return leader
 	case m.appliesEarly():
-		return nthLowest(append([]limits{leader}, followers...), m.quorum+1, slowness)
+		return decidingNode(&m.Cluster, append([]limits{leader}, followers...), limits.secondsPerOp)
 	}
-	return append(leader, nthLowest(slices.Clone(followers), m.quorum, slowness)...)
+	return append(leader, decidingNode(&m.Cluster, followers, limits.secondsPerOp)...)
 }
 
 // addWrites adds a ceiling on the writes, of which each second has room for a number.
@@ -220,7 +222,7 @@ func (m *model) interfaceLimits(followers []limits) (l limits) {
 	}
 
 	// The leader sends each write to each follower. One that the quorum can do without takes only what it can.
-	slices.SortFunc(followers, func(a, b limits) int { return cmp.Compare(a.lowest(), b.lowest()) })
+	slices.SortFunc(followers, by(limits.lowest))
 	bandwidth, perFollower := float64(m.leader.NICBandwidth), m.writes*m.onWire(m.write)
 	bytes := func() float64 { return float64(len(followers))*perFollower + leaderResponse }
 	for len(followers) > m.quorum && followers[0].lowest() < bandwidth/bytes() {

@@ -23,7 +23,7 @@ func (m *model) clientLimitsFor(alone steps, bounds ...steps) (l limits) {
 	if cfg.Rate == 0 {
 		alone = append(alone, once(param.ThinkTime.Name, cfg.ThinkTime.Seconds()))
 	}
-	cycle := nthLowest(append([]steps{alone}, bounds...), 1, func(s steps) float64 { return -s.total() })
+	cycle := slices.MaxFunc(append([]steps{alone}, bounds...), by(steps.total))
 	l.add(param.Clients.Name, float64(cfg.Clients)/cycle.total(),
 		fmt.Sprintf("an operation takes at least %s (%v)", formatTime(cycle.total()), cycle))
 	return l
@@ -78,7 +78,7 @@ func (m *model) writeTurns() (bounds []steps) {
 	}
 
 	untilAck := func(f member) float64 { return f.roundTrip() + f.DiskDelay.Seconds() }
-	f := nthLowest(slices.Clone(m.followers), m.quorum, untilAck)
+	f := decidingNode(&m.Cluster, m.followers, untilAck)
 	// Followers that differ in speed commit the groups at varying intervals.
 	if !slices.ContainsFunc(m.followers, func(other member) bool { return untilAck(other) != untilAck(f) }) {
 		// A write takes the turn of whichever followers are free first, so those that a quorum can spare add turns.

@@ -8,6 +8,7 @@
 //     constants: ceilings.go has the limits of hardware and windows, clients.go that of the clients, latency.go the
 //     time of an operation, and events.go that of a snapshot.
 //   - design.go applies them to a store that describes its design, and anyraft.go has the few that hold for any other.
+//   - quorum.go finds the node that completes a quorum.
 //   - links.go has the path of a write, and the capacity and the delays of its links.
 //   - waits.go says whether emulated hardware holds an operation up.
 //   - catchup.go has the time that a follower may take.

@@ -2,6 +2,7 @@ package arithmetic
 
 import (
 	"math"
+	"slices"
 
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/eventscript"
@@ -47,7 +48,7 @@ func (m *model) narrowest(f *member) pipe {
 	if nic := float64(m.leader.NICBandwidth); nic > 0 {
 		pipes = append(pipes, pipe{bytesPerS: nic, basis: humanize.Bandwidth(nic)})
 	}
-	return nthLowest(pipes, 1, func(p pipe) float64 { return p.bytesPerS })
+	return slices.MinFunc(pipes, by(func(p pipe) float64 { return p.bytesPerS }))
 }
 
 // sending returns the time in which the narrowest limit lets a number of bytes pass.
@@ -86,7 +87,8 @@ func (m *model) snapshotTransfer(f *member) results.Estimate {
 			Basis:   humanize.Bytes(size) + " at " + humanize.Bytes(chunk) + " per unary RPC of " + formatTime(rpc),
 		})
 	}
-	return nthLowest(bounds, len(bounds), func(e results.Estimate) float64 { return e.Seconds })
+	slices.Reverse(bounds) // of two equal bounds, the later one has the more specific basis
+	return slices.MaxFunc(bounds, by(func(e results.Estimate) float64 { return e.Seconds }))
 }
 
 func (m *model) snapshotChunk(f *member) float64 {

@@ -105,9 +105,9 @@ func (m *model) writeLatency() steps {
 		acks = append(acks, m.untilAck(f, roundTrips))
 	}
 	if m.appliesEarly() {
-		return append(path, nthLowest(append(acks, own), m.quorum+1, steps.total)...)
+		return append(path, decidingNode(&m.Cluster, append(acks, own), steps.total)...)
 	}
-	ack := nthLowest(acks, m.quorum, steps.total)
+	ack := decidingNode(&m.Cluster, acks, steps.total)
 	switch {
 	case m.leader.isSerial():
 		return slices.Concat(path, own, ack)
@@ -147,12 +147,8 @@ func (m *model) heartbeatRound() float64 {
 	if !ReadsAskQuorum(m.Spec) {
 		return 0
 	}
-	var roundTrips []float64
-	for i := range m.followers {
-		roundTrips = append(roundTrips, m.luckyRoundTrip(&m.followers[i]))
-	}
-	slices.Sort(roundTrips)
-	return roundTrips[m.quorum-1]
+	roundTrip := func(f member) float64 { return m.luckyRoundTrip(&f) }
+	return roundTrip(decidingNode(&m.Cluster, m.followers, roundTrip))
 }
 
 // readLatency returns the steps of a read that waits for no other, as a mean over the nodes that serve reads.

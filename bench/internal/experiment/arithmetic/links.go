@@ -2,7 +2,6 @@ package arithmetic
 
 import (
 	"cmp"
-	"slices"
 	"time"
 
 	"raftlab/bench/cluster"
@@ -13,46 +12,34 @@ import (
 	"raftlab/kv/setting"
 )
 
-// WritePath returns the effective settings that a write meets. They are those of the leader, with the lowest
-// max-message-size of any node, and the link and the disk that the fastest quorum waits for.
+// WritePath returns the effective settings that a write meets. They are those of the leader, with
+// the lowest max-message-size of any node, and the link to the follower that completes the quorum
+// for a write of the mean size. The disk is the slower one of that follower's and the leader's.
 func WritePath(s *variant.Spec) node.Config {
-	c := &s.Cluster
-	path := c.NodeConfig(cluster.FirstLeader).Effective()
-	var links []node.Config
-	var diskDelays []time.Duration
-	var diskBandwidths []setting.Rate
-	for id := uint64(cluster.FirstLeader + 1); id <= uint64(c.Nodes); id++ {
-		follower := c.NodeConfig(id)
-		path.MaxMessageSize = min(path.MaxMessageSize, follower.MaxMessageSize)
-		diskDelays = append(diskDelays, follower.DiskDelay)
-		diskBandwidths = append(diskBandwidths, follower.DiskBandwidth)
-		links = append(links, c.LinkConfig(cluster.FirstLeader, id))
-	}
-	if len(links) == 0 {
+	m := newModel(s)
+	path := s.Cluster.NodeConfig(cluster.FirstLeader).Effective()
+	if len(m.followers) == 0 {
 		return path
 	}
+	for i := range m.followers {
+		path.MaxMessageSize = min(path.MaxMessageSize, m.followers[i].MaxMessageSize)
+	}
 
-	slices.SortFunc(links, func(a, b node.Config) int {
-		return cmp.Or(cmp.Compare(a.LinkDelay, b.LinkDelay), fastestFirst(LinkCapacity(a), LinkCapacity(b)))
+	f := decidingNode(&s.Cluster, m.followers, func(f member) float64 {
+		return f.roundTrip() + transfer(m.onWire(m.write), LinkCapacity(f.link)) + f.fsync(m.write)
 	})
-	slices.Sort(diskDelays)
-	slices.SortFunc(diskBandwidths, fastestFirst)
-	last := c.Nodes/2 - 1 // the follower that completes the quorum
-	path.DiskDelay = max(path.DiskDelay, diskDelays[last])
-	path.DiskBandwidth = slices.MaxFunc([]setting.Rate{path.DiskBandwidth, diskBandwidths[last]}, fastestFirst)
-	path.LinkDelay = links[last].LinkDelay
-	path.LinkJitter = links[last].LinkJitter
-	path.LinkBandwidth = links[last].LinkBandwidth
-	path.LinkLoss = links[last].LinkLoss
-	path.TCPBuffer = links[last].TCPBuffer
+	path.DiskDelay = max(path.DiskDelay, f.DiskDelay)
+	path.DiskBandwidth = lowerBandwidth(path.DiskBandwidth, f.DiskBandwidth)
+	path.LinkDelay = f.link.LinkDelay
+	path.LinkJitter = f.link.LinkJitter
+	path.LinkBandwidth = f.link.LinkBandwidth
+	path.LinkLoss = f.link.LinkLoss
+	path.TCPBuffer = f.link.TCPBuffer
 	return path
 }
 
-// fastestFirst orders bandwidths, of which 0 is unlimited.
-func fastestFirst(a, b setting.Rate) int {
-	const unlimited = 1 << 62
-	return cmp.Compare(cmp.Or(b, unlimited), cmp.Or(a, unlimited))
-}
+// lowerBandwidth returns the lower of two bandwidths, of which 0 is unlimited.
+func lowerBandwidth(a, b setting.Rate) setting.Rate { return cmp.Or(min(a, b), a, b) }
 
 // LinkCapacity estimates what one connection carries over a link, given its bandwidth and TCP. It returns 0
 // if there is no limit.

@@ -3,7 +3,6 @@ package arithmetic
 import (
 	"cmp"
 	"math"
-	"slices"
 	"time"
 
 	"raftlab/bench/cluster"
@@ -221,12 +220,6 @@ func (m *model) key(name string, nodes ...*member) string {
 		}
 	}
 	return name
-}
-
-// nthLowest returns the item with the nth lowest cost, counting from 1. It reorders the items.
-func nthLowest[T any](items []T, n int, cost func(T) float64) T {
-	slices.SortStableFunc(items, func(a, b T) int { return cmp.Compare(cost(a), cost(b)) })
-	return items[n-1]
 }
 
 func formatTime(seconds float64) string { return humanize.Latency(seconds * float64(time.Second)) }

@@ -77,13 +77,16 @@ func CatchUpWaits(s *variant.Spec) bool {
 
 // quorumWaits reports whether every quorum includes a slow node, which may be the leader.
 func quorumWaits(s *variant.Spec, isSlow func(id uint64) bool) bool {
-	fast := 0
+	var ids []uint64
 	for id := uint64(cluster.FirstLeader); id <= uint64(s.Cluster.Nodes); id++ {
-		if !isSlow(id) {
-			fast++
-		}
+		ids = append(ids, id)
 	}
-	return fast <= s.Cluster.Nodes/2
+	return isSlow(decidingNode(&s.Cluster, ids, func(id uint64) float64 {
+		if isSlow(id) {
+			return 1
+		}
+		return 0
+	}))
 }
 
 func (b MaxBandwidth) isLimit(bandwidth setting.Rate) bool {
