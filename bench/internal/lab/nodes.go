@@ -58,7 +58,7 @@ func (t *trial) monitorLag(ctx context.Context, recorder *activity.Recorder, pla
 		interval = minLagInterval
 	}
 	cfg := lag.Config{Nodes: bed.Nodes, Interval: interval, Delay: arithmetic.EmulatedLag(s)}
-	cfg.TrailsByChance = func(follower uint64) bool { return arithmetic.TrailsByChance(s, follower) }
+	cfg.LagIsNoise = func(follower uint64) bool { return arithmetic.LagIsNoise(s, follower) }
 	if bed.Observe != nil && !s.IsExternal() {
 		cfg.Observe = bed.ObserveProgress
 		if recorder != nil {

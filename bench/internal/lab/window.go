@@ -131,7 +131,7 @@ func (t *trial) planWindow(ctx context.Context) *wholeWindow {
 	return w
 }
 
-// startSamplers begins to poll the lag of the followers and, for a counted load, the setbacks.
+// startSamplers begins to poll the lag of the followers and, for a counted load, the rare events.
 func (w *wholeWindow) startSamplers(ctx context.Context, samplers *sync.WaitGroup) context.CancelFunc {
 	w.recorder = w.t.newActivityRecorder()
 	w.followers = w.t.monitorLag(ctx, w.recorder, &w.task.Load)
@@ -139,9 +139,9 @@ func (w *wholeWindow) startSamplers(ctx context.Context, samplers *sync.WaitGrou
 	samplers.Go(func() { w.followers.Run(samplerCtx) })
 
 	if counting := w.task.Load.Counting; counting != nil {
-		setbacks := w.t.newSetbackMonitor(ctx)
-		samplers.Go(func() { setbacks.run(samplerCtx) })
-		counting.Setbacks = setbacks.latest
+		rareEvents := w.t.newRareEventMonitor(ctx)
+		samplers.Go(func() { rareEvents.run(samplerCtx) })
+		counting.RareEvents = rareEvents.latest
 		counting.IsUnsettled = w.followers.MayFallBehind
 		counting.OnWindowEnd = func() { close(w.counted) }
 	}

@@ -26,7 +26,7 @@ const (
 	// The throughput of a closed loop depends on how many rare operations it draws. rareError limits the
 	// relative standard error of that number.
 	rareError = 0.1
-	// negligibleShare is the Setback.Share up to which a setback is ignored. It is half of the margin within
+	// negligibleShare is the RareEvent.Share up to which a rare event is ignored. It is half of the margin within
 	// which two variants are equivalent.
 	negligibleShare = 0.05
 
@@ -55,17 +55,17 @@ type Counting struct {
 	// EndsAtP99 lets the window end once it has enough operations for the p99 of each [Class], which can be
 	// too few for the p99.9.
 	EndsAtP99 bool
-	// Setbacks returns the target's setbacks so far, in a new slice that always has the same order.
-	Setbacks func() []Setback
+	// RareEvents returns the target's rare events so far, in a new slice that always has the same order.
+	RareEvents func() []RareEvent
 	// IsUnsettled keeps the window from ending before its planned length, for as long as it returns true.
 	IsUnsettled func() bool
 	// OnWindowEnd is called when a window without a fixed length ends, before the drain.
 	OnWindowEnd func()
 }
 
-// A Setback is something that slows a target down from time to time, such as a snapshot. A window that has
-// too few of them misjudges the throughput, however steady that looks.
-type Setback struct {
+// A RareEvent is something that slows a target down from time to time, such as a packet loss or a
+// snapshot. A window that has too few of them misjudges the throughput, however steady that looks.
+type RareEvent struct {
 	// Name is a plural noun, such as "snapshots".
 	Name string
 	// Count is how many there have been since the load began.
@@ -94,8 +94,8 @@ type tally struct {
 	bytes      float64
 	// latency is the mean latency of the slowest class since the load began, including the think time. It is 0
 	// in an open loop, where overload makes it grow with the window.
-	latency  time.Duration
-	setbacks []Setback
+	latency    time.Duration
+	rareEvents []RareEvent
 	// isUnsettled is the result of Counting.IsUnsettled. It is false except in the checks of a window.
 	isUnsettled bool
 	// settling is settled except in the checks of a warm-up.
@@ -113,8 +113,8 @@ func (e *execution) tally() tally {
 	} else {
 		t.latency = e.slowestLatency(responses)
 	}
-	if c := e.plan.Counting; c != nil && c.Setbacks != nil {
-		t.setbacks = c.Setbacks()
+	if c := e.plan.Counting; c != nil && c.RareEvents != nil {
+		t.rareEvents = c.RareEvents()
 	}
 	return t
 }
@@ -124,8 +124,8 @@ func (t *tally) subtract(earlier *tally) {
 	t.elapsed -= earlier.elapsed
 	t.operations -= earlier.operations
 	t.bytes -= earlier.bytes
-	for i, s := range earlier.setbacks {
-		t.setbacks[i].Count -= s.Count
+	for i, s := range earlier.rareEvents {
+		t.rareEvents[i].Count -= s.Count
 	}
 }
 
@@ -205,7 +205,7 @@ type goal struct {
 // goals returns the goals of the phase, and how far a tally has got with them.
 func (p phase) goals(t *tally) []goal {
 	var goals []goal
-	for _, s := range t.setbacks {
+	for _, s := range t.rareEvents {
 		needed := s.InWindow
 		if p.isWarmup() {
 			needed = s.InWarmup

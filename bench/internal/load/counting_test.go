@@ -29,7 +29,7 @@ func TestCountedLengths(t *testing.T) {
 	fast := tally{elapsed: s, latency: ms, operations: 50_000}
 	slow := tally{elapsed: s, latency: 100 * ms, operations: 100}
 	withLosses := func(base tally, count uint64, share float64) tally {
-		base.setbacks = []Setback{{Count: count, Share: share, InWarmup: 20, InWindow: 40}}
+		base.rareEvents = []RareEvent{{Count: count, Share: share, InWarmup: 20, InWindow: 40}}
 		return base
 	}
 	large := func(c *Plan) { c.Large = LargeValues{Size: 1 << 20, Ratio: 0.004} }
@@ -101,21 +101,21 @@ func TestCountedLengths(t *testing.T) {
 	}
 }
 
-// setbacksAt returns a Counting.Setbacks for setbacks at the given seconds after its first call. The warm-up
+// rareEventsAt returns a Counting.RareEvents for rare events at the given seconds after its first call. The warm-up
 // needs one of them, and the window three.
-func setbacksAt(seconds ...float64) func() []Setback {
+func rareEventsAt(seconds ...float64) func() []RareEvent {
 	var began time.Time
-	return func() []Setback {
+	return func() []RareEvent {
 		if began.IsZero() {
 			began = time.Now()
 		}
-		s := Setback{Name: "snapshots", Share: 1, InWarmup: 1, InWindow: 3}
+		s := RareEvent{Name: "snapshots", Share: 1, InWarmup: 1, InWindow: 3}
 		for _, at := range seconds {
 			if at <= time.Since(began).Seconds() {
 				s.Count++
 			}
 		}
-		return []Setback{s}
+		return []RareEvent{s}
 	}
 }
 
@@ -124,7 +124,7 @@ func TestWindowEndsOnItsOwnCounts(t *testing.T) {
 	for _, rate := range []float64{0, 3} {
 		c := countedPlan()
 		c.Rate = rate
-		c.Counting.Setbacks = setbacksAt(5, 15, 30, 60)
+		c.Counting.RareEvents = rareEventsAt(5, 15, 30, 60)
 		var ended time.Time
 		c.Counting.OnWindowEnd = func() { ended = time.Now() }
 		r := runInFakeTime(t, c, fixedLatency(100*time.Millisecond))
@@ -138,12 +138,12 @@ func TestWindowEndsOnItsOwnCounts(t *testing.T) {
 
 func TestShortfallSaysWhatWasMissing(t *testing.T) {
 	c := countedPlan()
-	c.Counting.Setbacks = setbacksAt(70, 200)
+	c.Counting.RareEvents = rareEventsAt(70, 200)
 	r := runInFakeTime(t, c, fixedLatency(time.Second))
 	assert.Equal(t, MaxCountedWindow, r.Window())
 	assert.Equal(t, &Shortfall{Name: "snapshots", Count: 1, Needed: 3}, r.Shortfall)
 
-	c.Counting.Setbacks = setbacksAt()
+	c.Counting.RareEvents = rareEventsAt()
 	c.DurationRange = LengthRange{}
 	r = runInFakeTime(t, c, fixedLatency(time.Second))
 	assert.Equal(t, c.Duration, r.Window())
@@ -163,7 +163,7 @@ func TestOpenLoopSendsNothingAfterItsWindow(t *testing.T) {
 
 func TestStallEndsACountedWindow(t *testing.T) {
 	c := countedPlan()
-	c.Counting.Setbacks = setbacksAt(1)
+	c.Counting.RareEvents = rareEventsAt(1)
 	r := runInFakeTime(t, c, func(ctx context.Context, since time.Duration, _ *Op) Result {
 		if since > 2*time.Second {
 			return sleep(ctx, time.Hour)

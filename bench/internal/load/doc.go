@@ -96,9 +96,9 @@
 //
 // With Plan.Counting, each of the two ends on what it has counted. It ends before its planned length if it
 // has plenty of operations, and continues beyond that while it lacks those latencies, operations of the
-// rarest kind, or a [Setback] that matters. A budget of work bounds both, and Measurement.Shortfall says what
+// rarest kind, or a [RareEvent] that matters. A budget of work bounds both, and Measurement.Shortfall says what
 // was missing if it ran out. A steady throughput alone ends neither: a target can be steady at twice its true
-// speed until its first setback.
+// speed until its first rare event.
 //
 // # Staggered starts
 //

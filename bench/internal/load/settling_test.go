@@ -52,9 +52,9 @@ func TestWindowBeginsInTheSteadyState(t *testing.T) {
 }
 
 // The target settles between two snapshots, but the window must begin with one to cover whole cycles.
-func TestWarmupEndsOnASetbackAfterSettling(t *testing.T) {
+func TestWarmupEndsOnARareEventAfterSettling(t *testing.T) {
 	c := settlingPlans(500)["counted"]
-	c.Counting.Setbacks = setbacksAt(0.5, 7)
+	c.Counting.RareEvents = rareEventsAt(0.5, 7)
 	r := runInFakeTime(t, c, wideningLink(3*testRoundTrip, 2000))
 	assert.InDelta(t, 7.7, r.Plan.Warmup.Seconds(), 0.5)
 	assert.Nil(t, r.Shortfall)
@@ -208,7 +208,7 @@ func TestWarmupAwaitsAFirstResponseUntilTheDrainTimeout(t *testing.T) {
 // The warm-up waits for a snapshot, and a queue happens to be draining when that comes.
 func TestTargetStaysSettled(t *testing.T) {
 	c := settlingPlans(100)["counted"]
-	c.Counting.Setbacks = setbacksAt(4)
+	c.Counting.RareEvents = rareEventsAt(4)
 	queue := slowdown{from: 2 * time.Second, to: 3 * time.Second, latency: 40 * time.Millisecond}
 	r := runInFakeTime(t, c, withSlowdowns(10*time.Millisecond, queue))
 	assert.InDelta(t, 4.3, r.Plan.Warmup.Seconds(), 0.3)

@@ -85,8 +85,8 @@ func (e *execution) beginWindow(length time.Duration) {
 // length that it is expected to have. If a length is not fixed, it also sets the window.
 func (e *execution) warmUp(ctx context.Context, onInterval func(Interval)) (time.Duration, error) {
 	state := tooEarlyToTell
-	var whileUnsettled []Setback // at the last check before the target had settled
-	isDecided := false           // whether length is final
+	var whileUnsettled []RareEvent // at the last check before the target had settled
+	isDecided := false             // whether length is final
 	length := e.nextWarmupEnd(0, e.plan.Warmup)
 	for start := time.Duration(0); ; {
 		end := min(start+e.plan.Interval, length)
@@ -103,11 +103,11 @@ func (e *execution) warmUp(ctx context.Context, onInterval func(Interval)) (time
 		t := e.tally()
 		t.settling = state
 		if state != settled {
-			whileUnsettled = t.setbacks
+			whileUnsettled = t.rareEvents
 		}
-		// The window covers whole cycles only if the warm-up ends on a setback, however long settling took.
+		// The window covers whole cycles only if the warm-up ends on a rare event, however long settling took.
 		for i, s := range whileUnsettled {
-			t.setbacks[i].InWarmup = max(s.InWarmup, s.Count+1)
+			t.rareEvents[i].InWarmup = max(s.InWarmup, s.Count+1)
 		}
 		warmup, window := e.neededLengths(&t)
 		switch {

@@ -20,34 +20,34 @@ func ofAnyRaft(s *variant.Spec) results.Arithmetic {
 	atLeader := *s
 	atLeader.Client.Read = param.ReadLease.Value
 	m := newModel(&atLeader)
-	m.write = max(1, (1-m.Load.Compressibility)*float64(MeanValueSize(&m.Load)))
+	m.writeSize = max(1, (1-m.Load.Compressibility)*float64(MeanValueSize(&m.Load)))
 
-	nodes := []limits{m.bandwidthLimits(m.key(param.DiskBandwidth.Name, &m.leader), m.leader.DiskBandwidth)}
-	acks := []steps{{once("leader's fsync", m.leader.fsync(m.write))}}
+	nodes := []ceilingList{m.bandwidthCeilings(m.key(param.DiskBandwidth.Name, &m.leader), m.leader.DiskBandwidth)}
+	acks := []steps{{once("leader's fsync", m.leader.fsync(m.writeSize))}}
 	for i := range m.followers {
 		f := &m.followers[i]
 		nodes = append(nodes, slices.Concat(
-			m.bandwidthLimits(m.key(param.DiskBandwidth.Name, f), f.DiskBandwidth),
-			m.bandwidthLimits(m.key(param.LinkBandwidth.Name, f, &m.leader), f.link.LinkBandwidth),
+			m.bandwidthCeilings(m.key(param.DiskBandwidth.Name, f), f.DiskBandwidth),
+			m.bandwidthCeilings(m.key(param.LinkBandwidth.Name, f, &m.leader), f.link.LinkBandwidth),
 		))
 		acks = append(acks, m.untilAck(f, 1))
 	}
-	interfaces := m.interfaceLimits(slices.Clone(nodes[1:]))
-	majority := decidingNode(&m.Cluster, nodes, limits.secondsPerOp)
+	interfaces := m.interfaceCeilings(slices.Clone(nodes[1:]))
+	majority := decidingNode(&m.Cluster, nodes, ceilingList.secondsPerOp)
 
 	toLeader := steps{once("client's round trip", 2*m.Cluster.ClientDelayOf(m.leader.id).Seconds())}
 	latency := m.meanOf(append(toLeader, decidingNode(&m.Cluster, acks, steps.total)...), m.readLatency())
 	return results.Arithmetic{
-		Ceilings:   lowestOfEachSetting(slices.Concat(majority, interfaces, m.clientLimitsFor(latency))),
+		Ceilings:   lowestOfEachSetting(slices.Concat(majority, interfaces, m.clientCeilingsFor(latency))),
 		MinLatency: latency.estimate(),
 	}
 }
 
-// bandwidthLimits returns the limit of a link or a disk that carries every write once, unless it is unlimited.
-func (m *model) bandwidthLimits(key string, bandwidth setting.Rate) (l limits) {
+// bandwidthCeilings returns the ceiling of a link or a disk that carries every write once, unless it is unlimited.
+func (m *model) bandwidthCeilings(key string, bandwidth setting.Rate) (l ceilingList) {
 	if bandwidth > 0 {
-		m.addWrites(&l, key, float64(bandwidth)/m.write,
-			humanize.Bytes(m.write)+" per write at "+humanize.Bandwidth(float64(bandwidth)))
+		m.addWrites(&l, key, float64(bandwidth)/m.writeSize,
+			humanize.Bytes(m.writeSize)+" per write at "+humanize.Bandwidth(float64(bandwidth)))
 	}
 	return l
 }

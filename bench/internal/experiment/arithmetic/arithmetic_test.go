@@ -27,7 +27,7 @@ func specOf(t *testing.T, settings string) *variant.Spec {
 	return s.Spec()
 }
 
-func TestOnlyEqualFollowersTrailByChance(t *testing.T) {
+func TestLagIsNoiseOnlyAmongEqualFollowers(t *testing.T) {
 	for settings, want := range map[string]bool{
 		"link-loss=0":                        false,
 		"link-loss=0.01":                     true,
@@ -38,7 +38,7 @@ func TestOnlyEqualFollowersTrailByChance(t *testing.T) {
 		"link-loss=0.01 cores@3=1":           false,
 		"link-loss@3=0.01":                   false,
 	} {
-		assert.Equal(t, want, arithmetic.TrailsByChance(specOf(t, "link-delay=50ms "+settings), 3), settings)
+		assert.Equal(t, want, arithmetic.LagIsNoise(specOf(t, "link-delay=50ms "+settings), 3), settings)
 	}
 }
 
@@ -57,7 +57,7 @@ func checkPredicate(t *testing.T, holds func(*variant.Spec) bool, common string,
 }
 
 func TestWhatHoldsUpAClosedLoop(t *testing.T) {
-	waits := func(s *variant.Spec) bool { return arithmetic.LoopWaits(s, 10e6) }
+	waits := func(s *variant.Spec) bool { return arithmetic.ClosedLoopWaits(s, 10e6) }
 	checkPredicate(t, waits, "op=put", map[string]bool{
 		"":                       false,
 		"link-delay=1ms":         true,

@@ -7,40 +7,43 @@ import (
 	"raftlab/bench/internal/results/param"
 )
 
-// clientLimits returns the ceiling of the number of clients. By Little's law, that is their number divided by the
+// clientCeilings returns the ceiling of the number of clients. By Little's law, that is their number divided by the
 // time from one operation of a client to its next.
-func (m *model) clientLimits() limits {
-	return m.clientLimitsFor(m.minLatency(), slices.Concat(m.readTurns(), m.writeTurns())...)
+func (m *model) clientCeilings() ceilingList {
+	return m.clientCeilingsFor(m.minLatency(), slices.Concat(m.readQueueing(), m.writeQueueing())...)
 }
 
-// clientLimitsFor is like clientLimits, given the steps of an operation that waits for no other, which may be nil, and
-// any further lower bounds on its time.
-func (m *model) clientLimitsFor(alone steps, bounds ...steps) (l limits) {
+// clientCeilingsFor is like clientCeilings, given the steps of an operation that waits for no other,
+// which may be nil, and any further lower bounds on its time.
+func (m *model) clientCeilingsFor(unqueued steps, bounds ...steps) (l ceilingList) {
 	cfg := &m.Load
-	if cfg.MaxClients > 0 || alone == nil {
+	if cfg.MaxClients > 0 || unqueued == nil {
 		return nil
 	}
 	if cfg.Rate == 0 {
-		alone = append(alone, once(param.ThinkTime.Name, cfg.ThinkTime.Seconds()))
+		unqueued = append(unqueued, once(param.ThinkTime.Name, cfg.ThinkTime.Seconds()))
 	}
-	cycle := slices.MaxFunc(append([]steps{alone}, bounds...), by(steps.total))
+	cycle := slices.MaxFunc(append([]steps{unqueued}, bounds...), by(steps.total))
 	l.add(param.Clients.Name, float64(cfg.Clients)/cycle.total(),
 		fmt.Sprintf("an operation takes at least %s (%v)", formatTime(cycle.total()), cycle))
 	return l
 }
 
-// turns returns how many turns an operation takes at a stage that serves all that is pending at once, such as a disk,
-// and has a number of turns in flight.
+// roundsPerOp returns how many rounds an operation waits for at a stage that serves all pending
+// operations in one round, as a disk does with group commit. inFlight is the number of rounds that
+// the stage can have in flight.
 //
-// The first client to arrive starts a turn alone, and the others wait for the next. So the clients split into groups
-// until the stage is always busy: there is one for each turn in flight, and one that waits. That does not hold if a
-// group can catch up with another, because a few clients then go on together for many turns.
-func (m *model) turns(inFlight float64) float64 {
+// The first client to arrive starts a round alone, and the others wait for the next. So the clients
+// split into groups until the stage is always busy: there is one for each round in flight, and one
+// that waits. That does not hold if a group can catch up with another, because the merged group
+// then stays together for many rounds.
+func (m *model) roundsPerOp(inFlight float64) float64 {
 	return min(float64(m.Load.Clients), inFlight+1) / inFlight
 }
 
-// readTurns returns the lower bounds on the time of an operation that follow from the waits of reads for each other.
-func (m *model) readTurns() []steps {
+// readQueueing returns lower bounds on the time of an operation, given that reads queue behind each
+// other.
+func (m *model) readQueueing() []steps {
 	if m.Client.Calls == param.CallsBatched.Value { // the clients arrive together
 		return nil
 	}
@@ -48,32 +51,34 @@ func (m *model) readTurns() []steps {
 	if m.isUnary() {
 		rounds = 1
 	}
-	if rounds > 1 && m.linksVary() { // one round in flight can catch up with another
+	if rounds > 1 && m.hasRandomLinkDelays() { // one round in flight can catch up with another
 		return nil
 	}
-	return []steps{{{name: "round of heartbeats", seconds: m.heartbeatRound(), times: m.reads * m.turns(rounds)}}}
+	times := m.readRatio * m.roundsPerOp(rounds)
+	return []steps{{{name: "round of heartbeats", seconds: m.heartbeatRound(), times: times}}}
 }
 
-// writeTurns is like readTurns for writes.
-func (m *model) writeTurns() (bounds []steps) {
-	if m.gathers() {
+// writeQueueing is like readQueueing for writes.
+func (m *model) writeQueueing() (bounds []steps) {
+	if m.waitsToBatch() {
 		return nil
 	}
 	add := func(name string, seconds, times float64) {
-		bounds = append(bounds, steps{{name: name, seconds: seconds, times: m.writes * times}})
+		bounds = append(bounds, steps{{name: name, seconds: seconds, times: m.writeRatio * times}})
 	}
 	clients, fsync := float64(m.Load.Clients), m.leader.DiskDelay.Seconds()
 	if !m.appliesEarly() {
-		turns := m.turns(1)
-		if m.leader.loopWaits() && m.varies() { // groups whose acknowledgments arrive during one fsync go on together
-			turns = 1
+		rounds := m.roundsPerOp(1)
+		if m.leader.blocksOnFsync() && m.hasRandomDelays() {
+			// Groups merge if their acknowledgments arrive during the same fsync.
+			rounds = 1
 		}
 		bounds = append(bounds, steps{
-			{name: "fsync", seconds: fsync, times: m.writes * turns},
-			{name: "write to the disk", seconds: transfer(m.write, m.leader.DiskBandwidth), times: m.writes * clients},
+			{name: "fsync", seconds: fsync, times: m.writeRatio * rounds},
+			{name: "write to the disk", seconds: transfer(m.writeSize, m.leader.DiskBandwidth), times: m.writeRatio * clients},
 		})
 	}
-	if m.quorum == 0 || m.varies() {
+	if m.acksNeeded == 0 || m.hasRandomDelays() {
 		return bounds
 	}
 
@@ -81,19 +86,20 @@ func (m *model) writeTurns() (bounds []steps) {
 	f := decidingNode(&m.Cluster, m.followers, untilAck)
 	// Followers that differ in speed commit the groups at varying intervals.
 	if !slices.ContainsFunc(m.followers, func(other member) bool { return untilAck(other) != untilAck(f) }) {
-		// A write takes the turn of whichever followers are free first, so those that a quorum can spare add turns.
-		choice := float64(len(m.followers)) / float64(m.quorum)
-		add("append", untilAck(f), m.turns(choice*float64(m.leader.InflightMessages)))
+		// A write is committed by whichever followers are free first, so each follower that a quorum
+		// can spare adds to the rounds in flight.
+		followersPerAck := float64(len(m.followers)) / float64(m.acksNeeded)
+		add("append", untilAck(f), m.roundsPerOp(followersPerAck*float64(m.leader.InflightMessages)))
 		if m.isUnary() {
-			add("unary RPC", f.roundTrip(), m.turns(choice))
+			add("unary RPC", f.roundTrip(), m.roundsPerOp(followersPerAck))
 		}
 	}
 
 	switch {
-	case !m.leader.loopWaits():
+	case !m.leader.blocksOnFsync():
 		// The appends in flight queue up for its disk. No formula tells how many there are if some clients read.
-		if appends := float64(m.leader.InflightMessages); f.isSerial() && m.reads == 0 {
-			add("follower's fsync", f.DiskDelay.Seconds(), appends*m.turns(appends))
+		if appends := float64(m.leader.InflightMessages); f.isSerial() && m.readRatio == 0 {
+			add("follower's fsync", f.DiskDelay.Seconds(), appends*m.roundsPerOp(appends))
 		}
 	case untilAck(f) > fsync:
 		// The acknowledgment just misses the end of an fsync, and waits for the next.
@@ -106,14 +112,14 @@ func (m *model) writeTurns() (bounds []steps) {
 	return bounds
 }
 
-// varies reports whether the delay of any fsync or link of the cluster is random.
-func (m *model) varies() bool {
+// hasRandomDelays reports whether the delay of any fsync or link of the cluster is random.
+func (m *model) hasRandomDelays() bool {
 	hasTail := func(n member) bool { return n.DiskDelayP99 > n.DiskDelay }
-	return m.linksVary() || hasTail(m.leader) || slices.ContainsFunc(m.followers, hasTail)
+	return m.hasRandomLinkDelays() || hasTail(m.leader) || slices.ContainsFunc(m.followers, hasTail)
 }
 
-// linksVary reports whether the delay of the link to any follower is random. A lost packet counts, because
+// hasRandomLinkDelays reports whether the delay of the link to any follower is random. A lost packet counts, because
 // those behind it wait for its retransmission and then arrive together.
-func (m *model) linksVary() bool {
+func (m *model) hasRandomLinkDelays() bool {
 	return slices.ContainsFunc(m.followers, func(f member) bool { return f.link.LinkJitter > 0 || f.link.LinkLoss > 0 })
 }

@@ -45,8 +45,9 @@ func asRaftkv(s *variant.Spec) *variant.Spec {
 	return &like
 }
 
-// inOwnNames gives each ceiling the name of the store's own setting. It drops those of the limits that the store lacks.
-func inOwnNames(s *variant.Spec, all limits) limits {
+// withStoreNames gives each ceiling the name of the store's own setting. It drops the ceilings
+// of the limits that the store lacks.
+func withStoreNames(s *variant.Spec, all ceilingList) ceilingList {
 	if s.Design == nil {
 		return all
 	}
@@ -66,13 +67,13 @@ func inOwnNames(s *variant.Spec, all limits) limits {
 	return all
 }
 
-// applyLimits returns the limit of a leader that applies only so many entries before it waits for its next fsync.
-func (m *model) applyLimits() (l limits) {
+// applyCeilings returns the ceiling of a leader that applies only so many entries before it waits for its next fsync.
+func (m *model) applyCeilings() (l ceilingList) {
 	if m.Design == nil || m.Design.ApplySize == 0 || m.leader.DiskDelay == 0 {
 		return nil
 	}
-	writes := m.fitting(m.Design.ApplySize, m.Design.ApplySetting).writes
-	fsync := m.leader.fsync(writes * m.write)
+	writes := m.writesWithin(m.Design.ApplySize, m.Design.ApplySetting).writes
+	fsync := m.leader.fsync(writes * m.writeSize)
 	m.addWrites(&l, m.Design.ApplySetting, writes/fsync,
 		formatCount(writes, "write")+" applied per fsync of "+formatTime(fsync))
 	return l

@@ -1,11 +1,14 @@
 // Package arithmetic estimates, without a trial, what limits the throughput of a variant, what its operations wait
 // for, and how much memory it needs.
 //
-// Its functions are pure: they modify no argument, and are safe for concurrent use. Unless they say otherwise,
+// A limit is a setting that bounds something, such as a window or a bandwidth. A ceiling is the
+// throughput that a limit allows.
+//
+// The functions are pure: they modify no argument, and are safe for concurrent use. Unless they say otherwise,
 // they describe the cluster until its first leader is replaced.
 //
 //   - model.go has [Of], and the terms that its formulas share. They are those of docs/tuning.md, and have no fitted
-//     constants: ceilings.go has the limits of hardware and windows, clients.go that of the clients, latency.go the
+//     constants: ceilings.go has the ceilings of hardware and windows, clients.go that of the clients, latency.go the
 //     time of an operation, and events.go that of a snapshot.
 //   - design.go applies them to a store that describes its design, and anyraft.go has the few that hold for any other.
 //   - quorum.go finds the node that completes a quorum.

@@ -40,30 +40,30 @@ func (m *model) catchUp() (snapshot, longestRPC results.Estimate) {
 	return snapshot, longestRPC
 }
 
-func (m *model) storeSize() float64 { return float64(m.Load.Keys) * m.item }
+func (m *model) storeSize() float64 { return float64(m.Load.Keys) * m.itemSize }
 
-// narrowest returns the lowest limit on the bytes that the leader sends to a follower. It may be infinite.
-func (m *model) narrowest(f *member) pipe {
-	pipes := append(m.pipes(f), pipe{bytesPerS: math.Inf(1)})
+// bottleneck returns the lowest limit on the bytes that the leader sends to a follower. It may be infinite.
+func (m *model) bottleneck(f *member) rateLimit {
+	rates := append(m.connectionLimits(f), rateLimit{bytesPerS: math.Inf(1)})
 	if nic := float64(m.leader.NICBandwidth); nic > 0 {
-		pipes = append(pipes, pipe{bytesPerS: nic, basis: humanize.Bandwidth(nic)})
+		rates = append(rates, rateLimit{bytesPerS: nic, basis: humanize.Bandwidth(nic)})
 	}
-	return slices.MinFunc(pipes, by(func(p pipe) float64 { return p.bytesPerS }))
+	return slices.MinFunc(rates, by(func(p rateLimit) float64 { return p.bytesPerS }))
 }
 
-// sending returns the time in which the narrowest limit lets a number of bytes pass.
-func (m *model) sending(f *member, bytes float64) results.Estimate {
-	p, size := m.narrowest(f), m.onWire(bytes)
+// bottleneckTime returns how long a number of bytes takes to pass the bottleneck.
+func (m *model) bottleneckTime(f *member, bytes float64) results.Estimate {
+	p, size := m.bottleneck(f), m.wireSize(bytes)
 	return results.Estimate{Seconds: size / p.bytesPerS, Basis: humanize.Bytes(size) + " at " + p.basis}
 }
 
 // unaryRPC returns the time of an RPC with a number of bytes.
 func (m *model) unaryRPC(f *member, bytes float64) results.Estimate {
 	// The time at a window's limit includes its round trips.
-	byWindow := m.sending(f, bytes)
+	byWindow := m.bottleneckTime(f, bytes)
 	rpc := steps{
 		once("round trip", f.roundTrip()),
-		once(humanize.Bytes(m.onWire(bytes))+" in", m.sendTime(f, bytes)),
+		once(humanize.Bytes(m.wireSize(bytes))+" in", m.sendTime(f, bytes)),
 	}
 	if byWindow.Seconds > rpc.total() {
 		return byWindow
@@ -74,7 +74,7 @@ func (m *model) unaryRPC(f *member, bytes float64) results.Estimate {
 // snapshotTransfer returns the time in which a follower receives the store.
 func (m *model) snapshotTransfer(f *member) results.Estimate {
 	size := m.storeSize()
-	bounds := []results.Estimate{m.sending(f, size), steps{once("round trip", f.roundTrip())}.estimate()}
+	bounds := []results.Estimate{m.bottleneckTime(f, size), steps{once("round trip", f.roundTrip())}.estimate()}
 	for _, rate := range []setting.Rate{m.leader.SnapshotRate, f.DiskBandwidth} {
 		basis := humanize.Bytes(size) + " at " + humanize.Bandwidth(float64(rate))
 		bounds = append(bounds, results.Estimate{Seconds: transfer(size, rate), Basis: basis})
@@ -98,31 +98,31 @@ func (m *model) snapshotChunk(f *member) float64 {
 // longestUnaryRPC returns the time of a chunk of a snapshot, or of one that a backlog of writes fills.
 func (m *model) longestUnaryRPC(f *member) results.Estimate {
 	size := m.snapshotChunk(f)
-	if m.writes > 0 {
+	if m.writeRatio > 0 {
 		frame, _ := m.frameSize(f)
-		size = max(size, min(float64(frame), m.perAppend().writes*m.write))
+		size = max(size, min(float64(frame), m.perAppend().writes*m.writeSize))
 	}
 	return m.unaryRPC(f, size)
 }
 
 // retainedLog returns how long the leader keeps a write. A closed loop is taken to run at its lowest ceiling.
-func (m *model) retainedLog(ceilings limits) results.Estimate {
+func (m *model) retainedLog(ceilings ceilingList) results.Estimate {
 	rate := ceilings.lowest()
 	if m.Load.Rate > 0 {
 		rate = min(rate, m.Load.Rate)
 	}
-	rate *= m.writes
-	if m.writes == 0 || math.IsInf(rate, 1) {
+	rate *= m.writeRatio
+	if m.writeRatio == 0 || math.IsInf(rate, 1) {
 		return results.Estimate{}
 	}
 	at := " at " + formatCount(rate, "write") + "/s"
 	size, entries := float64(m.leader.LogRetention), float64(m.leader.LogRetentionEntries)
-	if size/m.write < entries {
-		basis := humanize.Bytes(size) + at + " of " + humanize.Bytes(m.write)
-		return results.Estimate{Seconds: size / m.write / rate, Basis: basis}
+	if size/m.writeSize < entries {
+		basis := humanize.Bytes(size) + at + " of " + humanize.Bytes(m.writeSize)
+		return results.Estimate{Seconds: size / m.writeSize / rate, Basis: basis}
 	}
 	basis := humanize.Count(entries) + " entries" + at
-	if m.packs() {
+	if m.packsEntries() {
 		basis += ", or longer if they share entries"
 	}
 	return results.Estimate{Seconds: entries / rate, Basis: basis}

@@ -19,7 +19,7 @@ type step struct {
 
 func once(name string, seconds float64) step { return step{name: name, seconds: seconds, times: 1} }
 
-// steps follow each other.
+// steps are consecutive, so their times add up.
 type steps []step
 
 func (s steps) total() (seconds float64) {
@@ -50,7 +50,7 @@ func (s steps) estimate() results.Estimate {
 
 // minLatency returns the mean time of the operations if none waits for another, or nil if no formula gives it.
 func (m *model) minLatency() steps {
-	if m.writes > 0 && m.paces() {
+	if m.writeRatio > 0 && m.pacesChunks() {
 		return nil
 	}
 	return m.meanOf(m.writeLatency(), m.readLatency())
@@ -59,28 +59,31 @@ func (m *model) minLatency() steps {
 // meanOf returns the mean time of the operations, given that of a write and that of a read.
 func (m *model) meanOf(write, read steps) steps {
 	switch {
-	case m.writes == 0:
+	case m.writeRatio == 0:
 		return read
-	case m.reads == 0:
+	case m.readRatio == 0:
 		return write
 	}
 	return steps{
-		{name: "write", seconds: write.total(), times: m.writes},
-		{name: "read", seconds: read.total(), times: m.reads},
+		{name: "write", seconds: write.total(), times: m.writeRatio},
+		{name: "read", seconds: read.total(), times: m.readRatio},
 	}
 }
 
-// luck returns the quantile of a random delay that the follower which completes the quorum has on average.
-func (m *model) luck() float64 { return float64(m.quorum) / float64(len(m.followers)+1) }
-
-// luckyRoundTrip returns the round trip to a follower if it is the one that completes the quorum.
-func (m *model) luckyRoundTrip(f *member) float64 {
-	return f.roundTrip() + 2*f.link.LinkJitter.Seconds()*(2*m.luck()-1)
+// decidingQuantile returns the expected quantile of the deciding follower's random delay. The kth
+// lowest of n independent delays lies at the quantile k/(n+1) on average.
+func (m *model) decidingQuantile() float64 {
+	return float64(m.acksNeeded) / float64(len(m.followers)+1)
 }
 
-// luckyFsync returns the delay of a follower's fsync if it is the one that completes the quorum.
-func (m *model) luckyFsync(f *member) float64 {
-	return shaper.NewLogNormal(f.DiskDelay, f.DiskDelayP99, 0, 0).Quantile(m.luck()).Seconds()
+// decidingRoundTrip returns the expected round trip to a follower if it completes the quorum.
+func (m *model) decidingRoundTrip(f *member) float64 {
+	return f.roundTrip() + 2*f.link.LinkJitter.Seconds()*(2*m.decidingQuantile()-1)
+}
+
+// decidingFsync returns the expected delay of a follower's fsync if it completes the quorum.
+func (m *model) decidingFsync(f *member) float64 {
+	return shaper.NewLogNormal(f.DiskDelay, f.DiskDelayP99, 0, 0).Quantile(m.decidingQuantile()).Seconds()
 }
 
 // writeLatency returns the steps of a write that waits for no other.
@@ -89,8 +92,8 @@ func (m *model) writeLatency() steps {
 		once("client's round trip", 2*m.Cluster.ClientDelayOf(m.leader.id).Seconds()),
 		once("linger", m.linger()),
 	}
-	own := steps{once("leader's fsync", m.leader.fsync(m.write))}
-	if m.quorum == 0 {
+	own := steps{once("leader's fsync", m.leader.fsync(m.writeSize))}
+	if m.acksNeeded == 0 {
 		return append(path, own...)
 	}
 
@@ -120,9 +123,9 @@ func (m *model) writeLatency() steps {
 // untilAck returns the steps until a follower has acknowledged a write, which takes a number of round trips.
 func (m *model) untilAck(f *member, roundTrips float64) steps {
 	return steps{
-		{name: "round trip", seconds: m.luckyRoundTrip(f), times: roundTrips},
-		once("transfer", m.sendTime(f, m.write)),
-		once("fsync", m.luckyFsync(f)+transfer(m.write, f.DiskBandwidth)),
+		{name: "round trip", seconds: m.decidingRoundTrip(f), times: roundTrips},
+		once("transfer", m.sendTime(f, m.writeSize)),
+		once("fsync", m.decidingFsync(f)+transfer(m.writeSize, f.DiskBandwidth)),
 	}
 }
 
@@ -133,10 +136,10 @@ func (m *model) linger() float64 {
 	switch {
 	case m.leader.Batching != param.BatchingLinger.Value:
 		return 0
-	case 1+cfg.Rate*m.writes*linger >= m.perProposal().writes,
+	case 1+cfg.Rate*m.writeRatio*linger >= m.perProposal().writes,
 		cfg.Rate == 0 && float64(cfg.Clients) >= m.perProposal().writes:
 		return 0 // a full batch leaves at once
-	case cfg.Rate == 0 && (cfg.Clients == 1 || cfg.ThinkTime == 0 && m.reads == 0):
+	case cfg.Rate == 0 && (cfg.Clients == 1 || cfg.ThinkTime == 0 && m.readRatio == 0):
 		return linger // the writes of a batch arrive together
 	}
 	return linger / 2
@@ -147,7 +150,7 @@ func (m *model) heartbeatRound() float64 {
 	if !ReadsAskQuorum(m.Spec) {
 		return 0
 	}
-	roundTrip := func(f member) float64 { return m.luckyRoundTrip(&f) }
+	roundTrip := func(f member) float64 { return m.decidingRoundTrip(&f) }
 	return roundTrip(decidingNode(&m.Cluster, m.followers, roundTrip))
 }
 

@@ -26,7 +26,7 @@ func WritePath(s *variant.Spec) node.Config {
 	}
 
 	f := decidingNode(&s.Cluster, m.followers, func(f member) float64 {
-		return f.roundTrip() + transfer(m.onWire(m.write), LinkCapacity(f.link)) + f.fsync(m.write)
+		return f.roundTrip() + transfer(m.wireSize(m.writeSize), LinkCapacity(f.link)) + f.fsync(m.writeSize)
 	})
 	path.DiskDelay = max(path.DiskDelay, f.DiskDelay)
 	path.DiskBandwidth = lowerBandwidth(path.DiskBandwidth, f.DiskBandwidth)
@@ -89,10 +89,10 @@ func MeanClientDelay(s *variant.Spec) time.Duration {
 	return toLeader - time.Duration((s.Load.ReadRatio+s.Load.ScanRatio)*float64(savedByRead))
 }
 
-// TrailsByChance reports whether a follower has the same lossy link as the one that completes the quorum. Each
-// connection draws its own losses and the luckier ones set the pace, so the lag of the others wanders without bound,
-// although they are just as fast.
-func TrailsByChance(s *variant.Spec, follower uint64) bool {
+// LagIsNoise reports whether a follower has the same lossy link as the one that completes the
+// quorum. Each connection loses packets independently, and those with the fewest losses determine
+// the throughput. The lag of the others is then a random walk, although they are just as fast.
+func LagIsNoise(s *variant.Spec, follower uint64) bool {
 	c := &s.Cluster
 	link := c.LinkConfig(cluster.FirstLeader, follower)
 	hasOwnSettings := c.NodeConfig(follower) != c.NodeConfig(0) || c.CoresOf(follower) != c.Cores // no key names node 0

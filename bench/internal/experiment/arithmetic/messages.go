@@ -43,7 +43,7 @@ func MessageLimitsOf(s *variant.Spec, usesCount bool) MessageLimits {
 	if usesCount && path.Packing != node.PackingPacked { // a packed entry holds many puts
 		l.maxEntrySize = LargestValue(&s.Load) + entryOverhead + extraKeySize(&s.Load)
 	}
-	if s.Design != nil && path.Chunking == param.ChunkingPaced.Value { // a library cuts its values, but not its appends
+	if s.Design != nil && path.Chunking == param.ChunkingPaced.Value { // a library splits its values, but not its appends
 		l.SplitsAppends = false
 		l.maxEntrySize = min(l.maxEntrySize, path.ChunkSize+entryOverhead)
 	}

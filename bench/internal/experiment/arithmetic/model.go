@@ -51,12 +51,13 @@ type model struct {
 
 	leader    member
 	followers []member
-	// quorum is the number of followers that make a majority with the leader.
-	quorum int
-	// writes and reads are the shares of the operations that do so. A read-modify-write does both.
-	writes, reads float64
-	// item is the mean size of a key and its value, and write that of their part of the log.
-	item, write float64
+	// acksNeeded is the number of followers that make a quorum with the leader.
+	acksNeeded int
+	// writeRatio and readRatio are the shares of the operations that write and that read. A
+	// read-modify-write counts in both.
+	writeRatio, readRatio float64
+	// itemSize is the mean size of a key and its value, and writeSize is what they take in the log.
+	itemSize, writeSize float64
 }
 
 // member is a node, with the link between the leader and it.
@@ -69,17 +70,17 @@ type member struct {
 
 func newModel(s *variant.Spec) *model {
 	cfg := &s.Load
-	m := &model{Spec: s, quorum: s.Cluster.Nodes / 2}
+	m := &model{Spec: s, acksNeeded: s.Cluster.Nodes / 2}
 	m.leader = m.member(cluster.FirstLeader)
 	for id := uint64(cluster.FirstLeader + 1); id <= uint64(s.Cluster.Nodes); id++ {
 		m.followers = append(m.followers, m.member(id))
 	}
-	m.writes = cfg.PutRatio() + cfg.InsertRatio + cfg.RMWRatio
-	m.reads = cfg.ReadRatio + cfg.ScanRatio + cfg.RMWRatio
-	m.item = float64(MeanValueSize(cfg)) + float64(cmp.Or(cfg.KeySize, load.DefaultKeySize))
-	m.write = m.item + commandFraming
-	if !m.packs() {
-		m.write += entryFraming
+	m.writeRatio = cfg.PutRatio() + cfg.InsertRatio + cfg.RMWRatio
+	m.readRatio = cfg.ReadRatio + cfg.ScanRatio + cfg.RMWRatio
+	m.itemSize = float64(MeanValueSize(cfg)) + float64(cmp.Or(cfg.KeySize, load.DefaultKeySize))
+	m.writeSize = m.itemSize + commandFraming
+	if !m.packsEntries() {
+		m.writeSize += entryFraming
 	}
 	return m
 }
@@ -103,46 +104,47 @@ func (n *member) fsync(bytes float64) float64 {
 
 func (n *member) isSerial() bool { return n.RaftLoop == param.LoopSerial.Value }
 
-// loopWaits reports whether the node's Raft loop stands still during an fsync.
-func (n *member) loopWaits() bool { return n.isSerial() || n.RaftLoop == param.LoopBlocking.Value }
+// blocksOnFsync reports whether the node's Raft loop is blocked during an fsync.
+func (n *member) blocksOnFsync() bool { return n.isSerial() || n.RaftLoop == param.LoopBlocking.Value }
 
 // appliesEarly reports whether a quorum of followers can stand in for the leader's disk.
 func (m *model) appliesEarly() bool {
-	return m.leader.RaftLoop == param.LoopEarlyApply.Value && len(m.followers) > m.quorum
+	return m.leader.RaftLoop == param.LoopEarlyApply.Value && len(m.followers) > m.acksNeeded
 }
 
-// packs reports whether several writes can share an entry.
-func (m *model) packs() bool {
+// packsEntries reports whether several writes can share an entry.
+func (m *model) packsEntries() bool {
 	return m.leader.Packing == node.PackingPacked && m.leader.Batching != param.BatchingNone.Value
 }
 
-// gathers reports whether the clients or the leader hold writes back so that they are proposed together.
-func (m *model) gathers() bool {
-	isPrompt := m.leader.Batching == param.BatchingNone.Value || m.leader.Batching == param.BatchingGreedy.Value
-	return !isPrompt || m.Client.Calls == param.CallsBatched.Value
+// waitsToBatch reports whether the clients or the leader delay writes to propose them together.
+func (m *model) waitsToBatch() bool {
+	proposesAtOnce := m.leader.Batching == param.BatchingNone.Value || m.leader.Batching == param.BatchingGreedy.Value
+	return !proposesAtOnce || m.Client.Calls == param.CallsBatched.Value
 }
 
-func (m *model) hasOneSize() bool { return int(LargestValue(&m.Load)) == MeanValueSize(&m.Load) }
+func (m *model) hasFixedSize() bool { return int(LargestValue(&m.Load)) == MeanValueSize(&m.Load) }
 
-// paces reports whether the leader cuts writes into several entries, at a pace that no formula gives.
-func (m *model) paces() bool {
+// pacesChunks reports whether the leader splits writes into several entries, which it proposes at a
+// rate that no formula gives.
+func (m *model) pacesChunks() bool {
 	return m.leader.Chunking == param.ChunkingPaced.Value && LargestValue(&m.Load) >= m.leader.ChunkSize
 }
 
 func (m *model) isUnary() bool { return m.leader.PeerTransport == param.TransportUnary.Value }
 
-// onWire returns what the leader sends for a number of bytes of its log or its store.
-func (m *model) onWire(bytes float64) float64 {
+// wireSize returns the compressed size of a number of bytes of the leader's log or store.
+func (m *model) wireSize(bytes float64) float64 {
 	if m.leader.Compression == param.CompressionNone.Value {
 		return bytes
 	}
 	// Keys and framing repeat, so only the random part of a value is certain to remain.
-	return bytes * max(1, (1-m.Load.Compressibility)*float64(MeanValueSize(&m.Load))) / m.write
+	return bytes * max(1, (1-m.Load.Compressibility)*float64(MeanValueSize(&m.Load))) / m.writeSize
 }
 
 // sendTime returns how long the leader takes to put a number of bytes of its log on the link to a follower.
 func (m *model) sendTime(f *member, bytes float64) float64 {
-	return max(transfer(m.onWire(bytes), f.link.LinkBandwidth), transfer(m.onWire(bytes), m.leader.NICBandwidth))
+	return max(transfer(m.wireSize(bytes), f.link.LinkBandwidth), transfer(m.wireSize(bytes), m.leader.NICBandwidth))
 }
 
 // transfer returns the time that a number of bytes takes at a bandwidth, of which 0 is unlimited.
@@ -153,55 +155,56 @@ func transfer(bytes float64, bandwidth setting.Rate) float64 {
 	return bytes / float64(bandwidth)
 }
 
-// count is a number of writes, and the setting that limits it. It is infinite if that sets no limit.
-type count struct {
+// writeLimit is a maximum number of writes, with the setting that imposes it. The number is
+// infinite if that setting is unlimited.
+type writeLimit struct {
 	writes  float64
 	setting string
 }
 
-func fewer(a, b count) count {
+func stricter(a, b writeLimit) writeLimit {
 	if b.writes < a.writes {
 		return b
 	}
 	return a
 }
 
-// fitting returns the most writes that fit into a limit on average. It admits at least one, however large.
-func (m *model) fitting(limit setting.Size, name string) count {
-	if m.hasOneSize() {
-		return count{max(1, math.Floor(float64(limit)/m.write)), name}
+// writesWithin returns how many writes fit into a size on average. One always fits, however large.
+func (m *model) writesWithin(limit setting.Size, name string) writeLimit {
+	if m.hasFixedSize() {
+		return writeLimit{max(1, math.Floor(float64(limit)/m.writeSize)), name}
 	}
-	return count{float64(max(limit, LargestValue(&m.Load))) / m.write, name}
+	return writeLimit{float64(max(limit, LargestValue(&m.Load))) / m.writeSize, name}
 }
 
 // perProposal returns the most writes that a proposal holds.
-func (m *model) perProposal() count {
+func (m *model) perProposal() writeLimit {
 	if m.leader.Batching == param.BatchingNone.Value {
-		return count{1, param.Batching.Name}
+		return writeLimit{1, param.Batching.Name}
 	}
-	byCount := count{float64(m.leader.BatchCount), param.BatchCount.Name}
-	return fewer(byCount, m.fitting(m.leader.BatchSize, param.BatchSize.Name))
+	byCount := writeLimit{float64(m.leader.BatchCount), param.BatchCount.Name}
+	return stricter(byCount, m.writesWithin(m.leader.BatchSize, param.BatchSize.Name))
 }
 
 // perAppend returns the most writes that an append holds.
-func (m *model) perAppend() count {
+func (m *model) perAppend() writeLimit {
 	size := m.leader.AppendSize
-	if m.packs() { // at least one entry's framing is left
+	if m.packsEntries() { // at least one entry's framing is left
 		size -= entryFraming
 	}
-	return fewer(m.fitting(size, param.AppendSize.Name), m.byAppendCount())
+	return stricter(m.writesWithin(size, param.AppendSize.Name), m.byAppendCount())
 }
 
 // byAppendCount returns the most writes that append-count admits.
-func (m *model) byAppendCount() count {
+func (m *model) byAppendCount() writeLimit {
 	writes := math.Inf(1)
-	if m.leader.AppendCount > 0 && m.leader.loopWaits() {
+	if m.leader.AppendCount > 0 && m.leader.blocksOnFsync() {
 		writes = float64(m.leader.AppendCount)
 	}
-	if m.packs() {
+	if m.packsEntries() {
 		writes *= m.perProposal().writes
 	}
-	return count{writes, param.AppendCount.Name}
+	return writeLimit{writes, param.AppendCount.Name}
 }
 
 // frameSize returns the size of the largest message with entries that a follower gets.

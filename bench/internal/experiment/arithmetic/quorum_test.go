@@ -32,7 +32,7 @@ func TestPathAndLatencyAgreeOnTheDecidingFollower(t *testing.T) {
 
 		latency := 2*want.link + want.disk
 		assert.InDelta(t, latency.Seconds(), arithmetic.Of(s).MinLatency.Seconds, 1e-6, settings)
-		assert.Equal(t, latency > 0, arithmetic.LoopWaits(s, arithmetic.AnyBandwidth), settings)
+		assert.Equal(t, latency > 0, arithmetic.ClosedLoopWaits(s, arithmetic.AnyBandwidth), settings)
 	}
 }
 

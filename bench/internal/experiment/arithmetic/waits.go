@@ -26,9 +26,9 @@ func FillableBandwidth(s *variant.Spec) MaxBandwidth {
 	return MaxBandwidth(keysInFlight * float64(MeanValueSize(cfg)+entryOverhead) / simnet.MeanHopDelay.Seconds())
 }
 
-// LoopWaits reports whether an emulated link, interface or disk holds up a closed loop. Every client draws from
+// ClosedLoopWaits reports whether an emulated link, interface or disk holds up a closed loop. Every client draws from
 // the same mix, so one type of operation that waits is enough.
-func LoopWaits(s *variant.Spec, b MaxBandwidth) bool {
+func ClosedLoopWaits(s *variant.Spec, b MaxBandwidth) bool {
 	switch {
 	case s.Load.Reads() && responsesWait(s, b):
 		return true

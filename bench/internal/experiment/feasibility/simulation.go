@@ -31,9 +31,9 @@ func simulationReason(s *variant.Spec, metric string) string {
 		return "the speed of a catch-up" + unlimited + "link-bandwidth or link-delay"
 	case s.Load.Rate > 0, s.Load.ThinkTime > 0, arithmetic.MeanClientDelay(s) > 0:
 		return ""
-	case !arithmetic.LoopWaits(s, arithmetic.AnyBandwidth):
+	case !arithmetic.ClosedLoopWaits(s, arithmetic.AnyBandwidth):
 		return unlimitedLoopReason(s)
-	case !arithmetic.LoopWaits(s, arithmetic.FillableBandwidth(s)):
+	case !arithmetic.ClosedLoopWaits(s, arithmetic.FillableBandwidth(s)):
 		return fmt.Sprintf("clients=%d with value-size=%s cannot fill the emulated bandwidth, so a closed loop",
 			s.Load.Clients, s.Load.SmallSizes()) + unlimited + "a rate, or a delay such as client-delay"
 	}

@@ -81,7 +81,7 @@ func emptyUntil(end float64, then follower) follower {
 }
 
 // newMonitor watches a leader, a follower that keeps up, and a third node.
-func newMonitor(third follower, clock func() float64, trailByChance ...uint64) (*lag.Monitor, *cluster.Node) {
+func newMonitor(third follower, clock func() float64, withNoisyLag ...uint64) (*lag.Monitor, *cluster.Node) {
 	nodes := cluster.Adopt([]string{"a", "b", "c"}, nil, nil)
 	observe := func(_ context.Context, n *cluster.Node) (*driver.Observation, error) {
 		o := asOf(clock())
@@ -95,7 +95,7 @@ func newMonitor(third follower, clock func() float64, trailByChance ...uint64) (
 		return o, nil
 	}
 	cfg := lag.Config{Nodes: nodes, Observe: observe, Interval: 200 * time.Millisecond}
-	cfg.TrailsByChance = func(id uint64) bool { return slices.Contains(trailByChance, id) }
+	cfg.LagIsNoise = func(id uint64) bool { return slices.Contains(withNoisyLag, id) }
 	return lag.New(cfg), nodes.Node(3)
 }
 
@@ -357,7 +357,7 @@ func TestLagBeginsWithTheOutageAndDoesNotExceedIt(t *testing.T) {
 	})
 }
 
-func TestTrailingByChanceIsNoFailure(t *testing.T) {
+func TestNoisyLagIsNoFailure(t *testing.T) {
 	halfAsFast := func(s float64) *driver.Observation { return asOf(s / 2) }
 	for id, want := range map[uint64]string{2: "still growing$", 3: `^warning: a follower ended up to [\d.]+ s behind`} {
 		synctest.Test(t, func(t *testing.T) {

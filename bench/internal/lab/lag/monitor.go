@@ -36,8 +36,8 @@ type Config struct {
 	Interval time.Duration
 	// Delay is the lag that the emulated links and disks can explain.
 	Delay time.Duration
-	// TrailsByChance, if not nil, reports whether the lag of a follower says nothing about its speed.
-	TrailsByChance func(id uint64) bool
+	// LagIsNoise, if not nil, reports whether the lag of a follower says nothing about its speed.
+	LagIsNoise func(id uint64) bool
 }
 
 // Monitor samples the applied indexes of a cluster during one trial. It is safe for concurrent use.

@@ -162,7 +162,7 @@ func (m *Monitor) judgePeriod(p *Period, latency time.Duration, warnings *warnin
 		err.evidence = fmt.Sprintf("needed %d snapshots in a row, and was %s behind the leader when the load ended",
 			snapshots, humanize.Latency(finalLag))
 		return err
-	case !isCatchingUp && m.cfg.TrailsByChance != nil && m.cfg.TrailsByChance(id):
+	case !isCatchingUp && m.cfg.LagIsNoise != nil && m.cfg.LagIsNoise(id):
 		if finalLag > m.tolerance() {
 			w := warning.FollowerTrails.New()
 			w.Estimate.Center = finalLag.Seconds()

@@ -213,7 +213,7 @@ func TestAdviceCanBeFollowed(t *testing.T) {
 			rows: []string{"settings TrailingLogs=160"},
 		},
 		"an append of a library that does not fit": {
-			system: system{flags: "preset=etcd-raft MaxSizePerMsg=4MiB", cures: "MaxSizePerMsg=1MiB"},
+			system: system{flags: "preset=etcd-raft MaxSizePerMsg=4MiB", remedies: "MaxSizePerMsg=1MiB"},
 			want: "The load fails as it is, but works with MaxSizePerMsg=1MiB. " +
 				"The baseline stalls on appends above 4MiB, which MaxSizePerMsg=2MiB avoids.",
 			rows: []string{"settings MaxSizePerMsg=1MiB"},
@@ -221,7 +221,7 @@ func TestAdviceCanBeFollowed(t *testing.T) {
 
 		"the smallest step that makes the load work": {
 			system: system{
-				flags: "preset=saved/hashicorp-raft log-retention=32KiB", cures: "log-retention=128KiB log-retention=64MiB",
+				flags: "preset=saved/hashicorp-raft log-retention=32KiB", remedies: "log-retention=128KiB log-retention=64MiB",
 			},
 			want: "The load fails as it is, but works with TrailingLogs ×4. The baseline stalls on appends above 4MiB.",
 			rows: []string{"settings TrailingLogs ×4"},
@@ -266,64 +266,68 @@ func TestAdviceCanBeFollowed(t *testing.T) {
 			rows: []string{"settings batching=greedy inflight-messages=4 (MaxInflightMsgs)"},
 		},
 		"values that do not fit": {
-			system: system{flags: "chunking=none value-size=5MiB", cures: "chunking=fragment max-message-size=16MiB"},
+			system: system{flags: "chunking=none value-size=5MiB", remedies: "chunking=fragment max-message-size=16MiB"},
 			want: "The load fails as it is, but works with chunking=fragment or " + higherLimit + ". " +
 				"The baseline stalls on appends above 4MiB, which append-size=2MiB avoids.",
 			rows: []string{"settings chunking=fragment", "settings " + higherLimit},
 			next: "--chunking fragment",
 		},
 		"a request far above its limit": {
-			system: system{flags: "preset=saved/etcd value-size=29MB", cures: "max-request-size=48MiB"},
+			system: system{flags: "preset=saved/etcd value-size=29MB", remedies: "max-request-size=48MiB"},
 			want: "The load fails as it is, but works with --max-request-bytes=50331648 B. " +
 				"The baseline stalls on appends above 4MiB.",
 			rows: []string{"settings --max-request-bytes=50331648 B"},
 			next: "--set --max-request-bytes=50331648",
 		},
 		"a value far above two limits": {
-			system: system{flags: "preset=saved/etcd-raft value-size=29MB", cures: "max-message-size=32MiB"},
+			system: system{flags: "preset=saved/etcd-raft value-size=29MB", remedies: "max-message-size=32MiB"},
 			want: "The load fails as it is, but works with grpc.MaxRecvMsgSize=33554432 B max-request-size=32760KiB. " +
 				"The baseline stalls on appends above 4MiB, which append-size=2MiB avoids.",
 			rows: []string{"settings grpc.MaxRecvMsgSize=33554432 B max-request-size=32760KiB"},
 		},
 		"an append that does not fit": {
-			system: system{flags: "preset=openraft-0.9", cures: "append-count=75 append-size=2MiB"},
+			system: system{flags: "preset=openraft-0.9", remedies: "append-count=75 append-size=2MiB"},
 			want: "The load fails as it is, but works with max_payload_entries=75. " +
 				"The baseline stalls on appends above 4MiB.",
 			rows: []string{"settings max_payload_entries=75"},
 		},
 		"only another design handles the load": {
-			system: system{flags: "preset=saved/etcd", cures: "inflight-bytes=16MiB"},
+			system: system{flags: "preset=saved/etcd", remedies: "inflight-bytes=16MiB"},
 			want: "The load fails, and no option was shown to help. It works with inflight-bytes=16MiB (design). " +
 				"The baseline stalls on appends above 4MiB.",
 			rows: []string{"design inflight-bytes=16MiB"},
 		},
 		"an election under a stalled disk": {
-			system: system{flags: "preset=etcd " + stall, calms: "ElectionTick=40", gains: gains{"ElectionTick=40": 0.5}},
+			system: system{
+				flags: "preset=etcd " + stall, avoidsElection: "ElectionTick=40", gains: gains{"ElectionTick=40": 0.5},
+			},
 			want: "To avoid the election, raise --election-timeout from 1000 to 4000 ms. " +
 				"That lowers throughput by 50%, and adds 3–6 s to a real failover.",
 			rows: []string{"timeout --election-timeout=4000 ms"},
 			next: "--set --election-timeout=4000",
 		},
 		"an election beside an option that helps": {
-			system: system{flags: "preset=etcd-raft " + stall, calms: "ElectionTick=40", gains: gains{"PreVote=true": 2}},
+			system: system{
+				flags: "preset=etcd-raft " + stall, avoidsElection: "ElectionTick=40", gains: gains{"PreVote=true": 2},
+			},
 			want: "Set PreVote to true. It raises throughput 2.0x. To avoid the election, " +
 				"raise ElectionTick from 10 to 40. That adds 3–6 s to a real failover.",
 			rows: []string{"settings PreVote=true", "timeout ElectionTick=40"},
 		},
 
 		"an election that the library would not hold": {
-			system: system{flags: "preset=ratis", calms: "election-ticks=40", gains: gains{"election-ticks=40": 2}},
+			system: system{flags: "preset=ratis", avoidsElection: "election-ticks=40", gains: gains{"election-ticks=40": 2}},
 			want: "These results may not apply to your software: the baseline had an election, " +
 				"and the preset's elections are raftkv's. No option was shown to help.",
 		},
 
 		"an election timeout in ticks": {
-			system: system{flags: "preset=etcd-raft " + stall, calms: "ElectionTick=40"},
+			system: system{flags: "preset=etcd-raft " + stall, avoidsElection: "ElectionTick=40"},
 			want:   "To avoid the election, raise ElectionTick from 10 to 40. That adds 3–6 s to a real failover.",
 			rows:   []string{"timeout ElectionTick=40"},
 		},
 		"an election that makes the load fail": {
-			system: system{flags: "preset=etcd " + stall, calms: "ElectionTick=40", cures: "ElectionTick=40"},
+			system: system{flags: "preset=etcd " + stall, avoidsElection: "ElectionTick=40", remedies: "ElectionTick=40"},
 			want: "The load fails as it is, but works with --election-timeout=4000 ms. " +
 				"The longer election timeout adds 3–6 s to a real failover.",
 			rows: []string{"timeout --election-timeout=4000 ms"},
@@ -388,7 +392,7 @@ func TestCompactionIsTriedOnlyAfterSnapshot(t *testing.T) {
 }
 
 func TestInterruptedRunDoesNotAdoptLongerTimeout(t *testing.T) {
-	r, _ := system{flags: "preset=etcd", calms: "ElectionTick=40"}.explain(t)
+	r, _ := system{flags: "preset=etcd", avoidsElection: "ElectionTick=40"}.explain(t)
 	require.Contains(t, r.Findings.Next.Line, "--set --election-timeout=4000")
 
 	r.Run.Trials = slices.DeleteFunc(r.Run.Trials, func(t results.Trial) bool { return t.Repetition > 1 })
@@ -407,7 +411,7 @@ func TestRunWithoutValuesOfChangeIsInvalid(t *testing.T) {
 		"params": func(r *results.Run) { r.Variants[1].Params = nil },
 		"axes":   func(r *results.Run) { r.Experiment.Axes = nil },
 	} {
-		r, _ := system{flags: "preset=saved/etcd", cures: "inflight-bytes=16MiB"}.explain(t)
+		r, _ := system{flags: "preset=saved/etcd", remedies: "inflight-bytes=16MiB"}.explain(t)
 		require.NoError(t, r.Run.Validate())
 		edit(r.Run)
 		assert.ErrorContains(t, r.Run.Validate(), "does not record its changes", name)

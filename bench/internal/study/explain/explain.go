@@ -1,6 +1,7 @@
-// Package explain is the study that finds what would help a load by trying it. [Screen] gives one brief
-// trial to each change for which the arithmetic leaves room. The two most promising ones become an ordinary
-// comparison with new trials, so that luck in the screening is no evidence.
+// Package explain is the study that finds what would help a load by trying it. [Screen] gives one
+// brief trial to each change that has headroom, which means that the formulas of package arithmetic
+// do not rule out a gain. The two most promising changes are then compared in new trials, so that
+// noise in the screening cannot pass for a gain.
 package explain
 
 import (

@@ -27,19 +27,19 @@ import (
 
 // system is a fake cluster under a load.
 type system struct {
-	settings     string             // in YAML
-	flags        string             // instead of settings; see runnerFor
-	calms        string             // if set, there is an election unless the load has this setting
-	reached      string             // a counter for each of its counts, besides that of the writes
-	unreached    string             // the counters that are known to be zero
-	gains        map[string]float64 // the factor for a variant that has all of some settings
-	tailGains    map[string]float64 // the factor by which one setting lowers the p99
-	lucky        string             // a setting that doubles the throughput in the screening alone
-	erratic      string             // a setting whose gain turns into a loss in one repetition
-	cures        string             // if set, the load stalls unless it has one of these settings
-	limit        results.LimitKind  // if set, the load fails for this reason instead
-	metric       string             // if set, the user has chosen it; needs flags
-	isOverloaded bool
+	settings       string             // in YAML
+	flags          string             // instead of settings; see runnerFor
+	avoidsElection string             // if set, there is an election unless the load has this setting
+	reached        string             // a counter for each of its counts, besides that of the writes
+	unreached      string             // the counters that are known to be zero
+	gains          map[string]float64 // the factor for a variant that has all of some settings
+	tailGains      map[string]float64 // the factor by which one setting lowers the p99
+	noisy          string             // a setting that doubles the throughput in the screening alone
+	erratic        string             // a setting whose gain turns into a loss in one repetition
+	remedies       string             // if set, the load stalls unless it has one of these settings
+	limit          results.LimitKind  // if set, the load fails for this reason instead
+	metric         string             // if set, the user has chosen it; needs flags
+	isOverloaded   bool
 }
 
 func (s system) complete(j lab.Job, t *results.Trial) {
@@ -53,7 +53,7 @@ func (s system) complete(j lab.Job, t *results.Trial) {
 	if j.Variant.Setting("batching") != "linger" {
 		t.Counters["linger_reached"] = 0
 	}
-	if s.calms != "" && !has(j, s.calms) {
+	if s.avoidsElection != "" && !has(j, s.avoidsElection) {
 		t.Counters[results.CounterElections] = 1
 	}
 	t.Overloaded = s.isOverloaded
@@ -73,14 +73,14 @@ func (s system) complete(j lab.Job, t *results.Trial) {
 	if j.Variant.Spec().Events.SendsAllKeys() {
 		t.CatchUpS = 1000 / t.OpsPerS
 	}
-	if s.cures == "" {
+	if s.remedies == "" {
 		return
 	}
-	if i := slices.IndexFunc(strings.Fields(s.cures), func(cure string) bool { return has(j, cure) }); i >= 0 {
+	if i := slices.IndexFunc(strings.Fields(s.remedies), func(r string) bool { return has(j, r) }); i >= 0 {
 		t.OpsPerS *= float64(1 + (i+j.Repetition)%2) // too much noise to rank them
 		return
 	}
-	if s.calms != "" {
+	if s.avoidsElection != "" {
 		t.Downgrade(results.OutcomeFailed, "there is no leader")
 		return
 	}
@@ -137,7 +137,7 @@ func (s system) explain(t *testing.T) (*report.Report, []lab.Job) {
 	t.Helper()
 	load := s.load(t)
 	screening := &labtest.Lab{Complete: func(j lab.Job, t *results.Trial) {
-		if s.complete(j, t); has(j, s.lucky) {
+		if s.complete(j, t); has(j, s.noisy) {
 			t.OpsPerS *= 2
 		}
 	}}
@@ -160,8 +160,8 @@ func TestConclusions(t *testing.T) {
 		rows   []string
 	}{
 		"nothing helps": {system: system{settings: links}, want: `^No setting was shown to help\.$`},
-		"luck is no evidence": {
-			system: system{settings: links, lucky: "calls=batched"}, want: `^No setting was shown to help\.$`,
+		"noise is no evidence": {
+			system: system{settings: links, noisy: "calls=batched"}, want: `^No setting was shown to help\.$`,
 		},
 		"only a setting is advised": {
 			system: system{settings: "storage: wal, raft-loop: serial", gains: gains{
@@ -318,7 +318,7 @@ func TestSummaryHasTheScreening(t *testing.T) {
 }
 
 func TestStalledLoadGetsRemedyWithoutRanking(t *testing.T) {
-	r, _ := system{settings: "chunking: none", cures: "append-size=2MiB chunking=fragment"}.explain(t)
+	r, _ := system{settings: "chunking: none", remedies: "append-size=2MiB chunking=fragment"}.explain(t)
 	require.Empty(t, r.Answer.Results[0].With(answer.Use))
 	assert.Regexp(t, `^The load fails as it is, but works with append-size=2MiB .*or chunking=fragment\.`,
 		r.Conclusions()[0].Text)

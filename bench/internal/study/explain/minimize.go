@@ -23,9 +23,9 @@ func (s *screening) minimizeAll(ctx context.Context, promising []attempt) ([]att
 	return minimal, nil
 }
 
-// minimize returns the fewest and smallest changes that measure like a promising attempt. It takes one part after
-// another, and leaves it out or else gives it the smallest step that will do. Each part must earn its
-// place by itself, so several small gains are all given up.
+// minimize returns the fewest and smallest changes that are as good as a promising attempt. It
+// drops each part in turn, or else reduces it to the smallest step that keeps the gain. A part stays
+// only if its own gain matters, so several small gains are all given up.
 func (s *screening) minimize(ctx context.Context, best attempt) (attempt, error) {
 	for i := range slices.Backward(best.parts) { // dropping a part moves only those that are done
 		before, after := best.parts[:i], best.parts[i+1:]
@@ -37,14 +37,14 @@ func (s *screening) minimize(ctx context.Context, best attempt) (attempt, error)
 			candidates = append(candidates, slices.Concat(before, []experiment.Change{step}, after))
 		}
 		for _, parts := range candidates {
-			if s.outlook.maxSpeedup(experiment.Combine(parts))*minSpeedup < best.speedup {
+			if s.predictor.headroom(experiment.Combine(parts))*minSpeedup < best.speedup {
 				continue
 			}
 			smaller, err := s.tryParts(ctx, parts)
 			if err != nil {
 				return best, err
 			}
-			if smaller.keepsUpWith(best) {
+			if smaller.isAsGoodAs(best) {
 				best = smaller
 				break
 			}
@@ -53,8 +53,8 @@ func (s *screening) minimize(ctx context.Context, best attempt) (attempt, error)
 	return best, nil
 }
 
-// keepsUpWith reports whether a is promising, and another attempt would not be if a were the baseline.
-func (a attempt) keepsUpWith(other attempt) bool {
+// isAsGoodAs reports whether a is promising, and another attempt would not be if a were the baseline.
+func (a attempt) isAsGoodAs(other attempt) bool {
 	return a.isPromising() && a.speedup*minSpeedup >= other.speedup && a.tailSpeedup*minTailSpeedup >= other.tailSpeedup
 }
 

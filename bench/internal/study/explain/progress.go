@@ -36,7 +36,7 @@ func (s *screening) announceLength(baseline time.Duration, candidates [][]experi
 // confirmingWindow returns the expected window of the comparison in seconds, which the baseline may have cut short.
 func (s *screening) confirmingWindow() float64 {
 	measure := &s.load.Experiment.Measure
-	if measure.DurationRange.IsFixed() || isDecidedSoon(s.load) {
+	if measure.DurationRange.IsFixed() || suitsBriefWindow(s.load) {
 		return max(s.baseline.WindowS, measure.Duration.Seconds())
 	}
 	return s.baseline.WindowS

@@ -31,7 +31,7 @@ func (rd round) Schedule(runner *study.Runner) study.Schedule {
 	r.Options.Repetitions = 1
 	r.Policy.Lengths = lab.BriefLengths
 	r.Policy.Ending = lab.BriefReadBack
-	if isDecidedSoon(runner) {
+	if suitsBriefWindow(runner) {
 		r.Options.Duration = min(r.Options.Duration, briefWindow)
 		r.Policy.Samples = lab.SamplesForMean
 	}
@@ -42,9 +42,9 @@ func (rd round) Schedule(runner *study.Runner) study.Schedule {
 	return roundSchedule{runner: runner, plan: plan, afterTrial: rd.afterTrial, skip: rd.skip}
 }
 
-// isDecidedSoon reports whether a brief window can rank the changes of a load. It cannot if they are judged by a
-// tail or by events, or if a queue or the lag of a slower node has to build up first.
-func isDecidedSoon(runner *study.Runner) bool {
+// suitsBriefWindow reports whether a brief window can rank the changes of a load. It cannot if they
+// are judged by a tail or by events, or if a queue or the lag of a slower node has to build up first.
+func suitsBriefWindow(runner *study.Runner) bool {
 	s := runner.Matrix.Variants[0].Spec()
 	isSteady := s.Load.Rate == 0 && len(s.Events) == 0 && len(s.Cluster.PerNode) == 0
 	return isSteady && results.IsThroughput(runner.Matrix.Design.Groups[0].Goal.Metric)

@@ -41,16 +41,16 @@ type Executor func(ctx context.Context, round *study.Runner) error
 
 // screening holds what the rounds so far have found.
 type screening struct {
-	load     *study.Runner // is never executed
-	execute  Executor
-	notify   func(line string)
-	started  time.Time
-	baseline *results.Trial    // nil before the first round
-	outlook  outlook           // set together with baseline
-	cause    results.Cause     // likewise
-	tried    []attempt         // those that had a trial
-	skipped  []results.Skipped // those that ran out of memory
-	skipErr  error             // that of the last one
+	load      *study.Runner // is never executed
+	execute   Executor
+	notify    func(line string)
+	started   time.Time
+	baseline  *results.Trial    // nil before the first round
+	predictor predictor         // set together with baseline
+	cause     results.Cause     // likewise
+	tried     []attempt         // those that had a trial
+	skipped   []results.Skipped // those that ran out of memory
+	skipErr   error             // that of the last one
 }
 
 // attempt is a change with the result of its trial. Its speedups are those of [analysis.Analyzer.Speedups],
@@ -62,20 +62,20 @@ type attempt struct {
 	parts                []experiment.Change // those that it combines, or else only itself
 	speedup, tailSpeedup float64
 	avoidsElections      bool
-	needsGain            bool // it changes a timeout for another purpose than that
+	needsGain            bool // it changes a timeout, but not in order to avoid an election
 }
 
 func (a attempt) isCombination() bool { return len(a.parts) > 1 }
 
 func (a attempt) makesOnly(c experiment.Change) bool { return slices.Equal(a.Fields, c.Fields) }
 
-func (a attempt) gains() bool { return a.speedup >= minSpeedup }
+func (a attempt) hasGain() bool { return a.speedup >= minSpeedup }
 
 func (a attempt) isPromising() bool {
 	if a.Role == setting.RoleGuarantee && !a.needsGain { // a longer election timeout is not chosen for speed
 		return a.avoidsElections
 	}
-	return a.gains() || a.speedup > 1/minSpeedup && a.tailSpeedup >= minTailSpeedup
+	return a.hasGain() || a.speedup > 1/minSpeedup && a.tailSpeedup >= minTailSpeedup
 }
 
 // Screen tries the changes that might help the only variant of load, and returns the runner that compares
@@ -95,7 +95,7 @@ func Screen(ctx context.Context, load *study.Runner, execute Executor, notify fu
 
 	// The gain from more cores would only repeat the assumption of the simulation.
 	isCores := func(a attempt) bool { return a.Name() == param.Cores.Name }
-	gainsByCores := slices.ContainsFunc(attempts, func(a attempt) bool { return isCores(a) && a.gains() })
+	gainsByCores := slices.ContainsFunc(attempts, func(a attempt) bool { return isCores(a) && a.hasGain() })
 	explanation := &results.Explanation{IsCPUBound: gainsByCores && !s.baseline.CatchesUpIdly()}
 	for _, a := range s.tried {
 		for _, c := range a.parts {
@@ -111,13 +111,13 @@ func Screen(ctx context.Context, load *study.Runner, execute Executor, notify fu
 	if s.skipErr != nil && !hasRemedy(promising) { // the change that was skipped may be the only remedy
 		return nil, s.skipErr
 	}
-	if s.stalls() { // every cure gains alike, and smaller appends need a change only on the leader
-		shortens := func(a attempt) bool {
+	if s.stalls() { // every remedy gains alike, and smaller appends need a change only on the leader
+		limitsAppends := func(a attempt) bool {
 			return slices.ContainsFunc(param.AppendLimits, func(key string) bool {
 				return s.load.Matrix.Variants[0].NameOf(key) == a.Name()
 			})
 		}
-		promising = append(xslices.Filter(promising, shortens), slices.DeleteFunc(promising, shortens)...)
+		promising = append(xslices.Filter(promising, limitsAppends), slices.DeleteFunc(promising, limitsAppends)...)
 	}
 	best, rest := shortlist(promising)
 	for _, a := range rest {
@@ -127,7 +127,7 @@ func Screen(ctx context.Context, load *study.Runner, execute Executor, notify fu
 }
 
 // tryAll tries what the user can change or, after a fault whose cause is known, what its rule names. Under a library's
-// preset, it turns to designs that the library lacks only if none of its options helps.
+// preset, it tries designs that the library lacks only if none of its options helps.
 func (s *screening) tryAll(ctx context.Context) ([]attempt, error) {
 	m := s.load.Matrix
 	// The reversals come first, because of two equal changes only the first is tried.
@@ -137,18 +137,18 @@ func (s *screening) tryAll(ctx context.Context) ([]attempt, error) {
 	if !s.dependsOnMachine() {
 		changes = slices.DeleteFunc(changes, func(c experiment.Change) bool { return c.SavesOnlyCPU })
 	}
-	var own, foreign [][]experiment.Change
+	var available, missing [][]experiment.Change
 	hasOptions := len(results.OptionsOf(s.load.Experiment.Presets)) > 0
 	for _, parts := range s.candidates(slices.Concat(reversals, changes)) {
 		if c := experiment.Combine(parts); !hasOptions || c.Role != setting.RoleDesign {
-			own = append(own, parts)
-		} else if c.HasEvidence || s.outlook.pointsTo(c) || s.baseline.Outcome != results.OutcomeOK {
-			foreign = append(foreign, parts)
+			available = append(available, parts)
+		} else if c.HasEvidence || s.predictor.predictsGain(c) || s.baseline.Outcome != results.OutcomeOK {
+			missing = append(missing, parts)
 		}
 	}
 
-	s.announceLength(time.Since(s.started), own)
-	attempts, err := s.try(ctx, own...)
+	s.announceLength(time.Since(s.started), available)
+	attempts, err := s.try(ctx, available...)
 	if err != nil {
 		return nil, err
 	}
@@ -169,16 +169,17 @@ func (s *screening) tryAll(ctx context.Context) ([]attempt, error) {
 		return attempts, err
 	}
 
-	designs, err := s.try(ctx, foreign...)
+	designs, err := s.try(ctx, missing...)
 	return append(attempts, designs...), err
 }
 
-// candidates returns the parts of each attempt for which the arithmetic leaves room: one of the changes, or a pair.
+// candidates returns the parts of each attempt that has headroom. An attempt is one of the changes,
+// or a pair of them.
 func (s *screening) candidates(changes []experiment.Change) [][]experiment.Change {
-	all := slices.Concat(slices.Collect(slices.Chunk(changes, 1)), s.outlook.pairs(changes))
+	all := slices.Concat(slices.Collect(slices.Chunk(changes, 1)), s.predictor.pairs(changes))
 	return xslices.Filter(all, func(parts []experiment.Change) bool {
 		c := experiment.Combine(parts)
-		return s.mayRecommend(c) && (c.Role == setting.RoleGuarantee || s.outlook.maxSpeedup(c) >= minSpeedup)
+		return s.mayRecommend(c) && (c.Role == setting.RoleGuarantee || s.predictor.headroom(c) >= minSpeedup)
 	})
 }
 
@@ -186,9 +187,9 @@ func (s *screening) candidates(changes []experiment.Change) [][]experiment.Chang
 // that, a gain may be raftkv's alone, unless a formula predicts it.
 func (s *screening) mayRecommend(c experiment.Change) bool {
 	_, imitates := s.load.Matrix.Imitation()
-	isChoice := attempt{Change: c}.isChoice()
-	curesLimit := s.baseline.Limit != nil // the sizes of the messages say what does
-	return !imitates || !isChoice || curesLimit || s.outlook.pointsTo(c)
+	isConfigurable := attempt{Change: c}.isConfigurable()
+	hitsLimit := s.baseline.Limit != nil // the sizes of the messages determine the remedy
+	return !imitates || !isConfigurable || hitsLimit || s.predictor.predictsGain(c)
 }
 
 // hasRemedy reports whether a setting that the user can choose has helped.
@@ -226,7 +227,7 @@ func (s *screening) measureBaseline(ctx context.Context) error {
 	}
 	s.baseline = t
 	s.cause = m.Variants[0].CauseOf(t)
-	s.outlook = newOutlook(s.load.Matrix, t, metric)
+	s.predictor = newPredictor(s.load.Matrix, t, metric)
 	return nil
 }
 
@@ -253,7 +254,7 @@ func (s *screening) wouldMislead(c experiment.Change) bool {
 // dependsOnMachine reports whether the speed of the machine matters to the baseline. However busy its CPUs are, it
 // does not if something else has capped its throughput.
 func (s *screening) dependsOnMachine() bool {
-	return !s.outlook.isCapped() && s.load.Matrix.Variants[0].DependsOnMachine(s.baseline, s.load.Experiment.Metric)
+	return !s.predictor.isAtCeiling() && s.load.Matrix.Variants[0].DependsOnMachine(s.baseline, s.load.Experiment.Metric)
 }
 
 // try measures each candidate once, with all its parts.
@@ -293,13 +294,13 @@ func combineEach(candidates [][]experiment.Change) []experiment.Change {
 	return changes
 }
 
-// tryTogether makes several changes at once. It returns nothing if the best one alone, with the given speedup, does
-// as well, or if the arithmetic leaves no room for more.
+// tryTogether makes several changes at once. alone is the speedup of the best single change. It
+// returns nothing if the combination does no better than that, or has no headroom to do so.
 func (s *screening) tryTogether(ctx context.Context, parts []experiment.Change, alone float64) ([]attempt, error) {
 	if len(parts) < 2 || math.IsInf(alone, 1) {
 		return nil, nil
 	}
-	if c := experiment.Combine(parts); !s.mayRecommend(c) || s.outlook.maxSpeedup(c) < minSpeedup*alone {
+	if c := experiment.Combine(parts); !s.mayRecommend(c) || s.predictor.headroom(c) < minSpeedup*alone {
 		return nil, nil
 	}
 	all, err := s.tryParts(ctx, parts)

@@ -36,7 +36,7 @@ func TestErrorInAnyRoundEndsTheScreening(t *testing.T) {
 }
 
 func TestOnlyItsOwnFailureKeepsAStalledLoadGoing(t *testing.T) {
-	s := system{flags: "chunking=none", cures: "chunking=fragment"}
+	s := system{flags: "chunking=none", remedies: "chunking=fragment"}
 	// The last one stands for a consistency violation, or for a record that is lost.
 	for first, want := range map[error]error{
 		lab.ErrAllFailed: nil, context.Canceled: context.Canceled, assert.AnError: assert.AnError,

@@ -12,13 +12,14 @@ import (
 
 const (
 	// maxConfirmed is the number of changes that the comparison confirms. A user makes one change at a time, and the
-	// second covers for one that was only lucky.
+	// second is a fallback in case the gain of the first was noise.
 	maxConfirmed = 2
-	// minLead is the factor by which a gain must exceed that of another setting to outrank it. Changes that remove the
-	// same bottleneck gain alike, and chance would decide which of them stays.
-	minLead = 1.02
-	// maxLuck is the largest speedup that may be luck. On a busy machine, single trials have differed by about 20%.
-	maxLuck = 1.5
+	// minRankingRatio is the factor by which a gain must exceed that of another setting to outrank it.
+	// Changes that remove the same bottleneck gain alike, so noise would otherwise decide their order.
+	minRankingRatio = 1.02
+	// maxNoiseSpeedup is the largest speedup that may be noise. On a busy machine, single trials differ
+	// by about 20%.
+	maxNoiseSpeedup = 1.5
 )
 
 // shortlist selects at most maxConfirmed of the promising changes, and also returns those that it passes over.
@@ -26,7 +27,7 @@ const (
 //
 // What the user can choose comes first: a timeout that avoids an election, and then the settings, from the best to the
 // worst. Other hardware, another design or another load only shows what limits the load, so it is confirmed only if a
-// place is left, and if the gain of every setting may have been luck. One of each of these kinds is enough.
+// place is left, and if the gain of every setting may have been noise. One of each of these kinds is enough.
 func shortlist(promising []attempt) (best, rest []attempt) {
 	promising = oneValueEach(promising)
 	withRoles := func(roles ...setting.Role) (attempts []attempt) {
@@ -37,10 +38,10 @@ func shortlist(promising []attempt) (best, rest []attempt) {
 	}
 	settings := withRoles(setting.RoleTuning)
 	others := withRoles(setting.RoleHardware, setting.RoleDesign, setting.RoleLoad)
-	isBeyondLuck := len(settings) > 0 && settings[0].gain() > maxLuck
+	exceedsNoise := len(settings) > 0 && settings[0].gain() > maxNoiseSpeedup
 	for _, a := range slices.Concat(withRoles(setting.RoleGuarantee), settings, others) {
 		isNewKind := !slices.ContainsFunc(best, func(other attempt) bool { return other.Role == a.Role })
-		if len(best) < maxConfirmed && (a.isChoice() || isNewKind && !isBeyondLuck) {
+		if len(best) < maxConfirmed && (a.isConfigurable() || isNewKind && !exceedsNoise) {
 			best = append(best, a)
 		} else {
 			rest = append(rest, a)
@@ -53,10 +54,10 @@ func shortlist(promising []attempt) (best, rest []attempt) {
 // trial cannot tell from the best, so that undoing a flag and a default value are preferred.
 func oneValueEach(attempts []attempt) (kept []attempt) {
 	for _, a := range attempts {
-		rivals := xslices.Filter(attempts, func(other attempt) bool {
+		alternatives := xslices.Filter(attempts, func(other attempt) bool {
 			return other.Role == a.Role && slices.Equal(namesOf(other.parts), namesOf(a.parts))
 		})
-		if rivals[firstNearBest(rivals, minSpeedup)].makesOnly(a.Change) {
+		if alternatives[firstNearBest(alternatives, minSpeedup)].makesOnly(a.Change) {
 			kept = append(kept, a)
 		}
 	}
@@ -75,7 +76,7 @@ func namesOf(changes []experiment.Change) []string {
 // rank orders attempts by their gains. It modifies its argument.
 func rank(attempts []attempt) (ranking []attempt) {
 	for len(attempts) > 0 {
-		i := firstNearBest(attempts, minLead)
+		i := firstNearBest(attempts, minRankingRatio)
 		ranking = append(ranking, attempts[i])
 		attempts = slices.Delete(attempts, i, i+1)
 	}
@@ -96,7 +97,7 @@ func (a attempt) gain() float64 {
 	return a.speedup
 }
 
-// isChoice reports whether the user can make the change with a setting or an option.
-func (a attempt) isChoice() bool {
+// isConfigurable reports whether the user can make the change with a setting or an option.
+func (a attempt) isConfigurable() bool {
 	return a.Role == setting.RoleTuning || a.Role == setting.RoleGuarantee
 }

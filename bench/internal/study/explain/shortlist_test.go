@@ -31,13 +31,13 @@ func TestOnlyTheBestChangesAreConfirmed(t *testing.T) {
 			}},
 			want: []string{"calls=batched", "batching=adaptive"},
 		},
-		"hardware, in case the only setting was lucky": {
+		"hardware, in case the only setting's gain was noise": {
 			system: system{settings: "link-delay: 2ms, storage: wal", gains: gains{
 				"calls=batched": 1.2, "link-delay=1ms": 1.5, "disk-delay=500µs": 2,
 			}},
 			want: []string{"calls=batched", "disk-delay=500µs"},
 		},
-		"no hardware if a setting is beyond luck": {
+		"no hardware if a setting's gain exceeds the noise": {
 			system: system{settings: "link-delay: 2ms", gains: gains{"calls=batched": 2, "link-delay=1ms": 3}},
 			want:   []string{"calls=batched"},
 		},
@@ -69,8 +69,8 @@ func TestOnlyTheBestChangesAreConfirmed(t *testing.T) {
 			}},
 			want: []string{"batching=greedy", "disk-delay=500µs"},
 		},
-		"smaller appends before other cures of a stall": {
-			system: system{settings: "chunking: none", cures: "max-message-size=16MiB chunking=fragment append-size=2MiB"},
+		"smaller appends before other remedies of a stall": {
+			system: system{settings: "chunking: none", remedies: "max-message-size=16MiB chunking=fragment append-size=2MiB"},
 			want:   []string{"append-size=2MiB", "append-size=8MiB max-message-size=16MiB"},
 		},
 		"two flags that gain enough only together": {
@@ -106,11 +106,11 @@ func TestOnlyTheBestChangesAreConfirmed(t *testing.T) {
 			want: []string{"calls=batched"},
 		},
 		"the first two that make the load work": {
-			system: system{cures: "codec=zero-copy calls=batched batching=adaptive"},
+			system: system{remedies: "codec=zero-copy calls=batched batching=adaptive"},
 			want:   []string{"codec=zero-copy", "batching=adaptive"},
 		},
 		"none that only postpones a stall": {
-			system: system{settings: "chunking: none", cures: "chunking=fragment append-size=2MiB batching=none"},
+			system: system{settings: "chunking: none", remedies: "chunking=fragment append-size=2MiB batching=none"},
 			want:   []string{"chunking=fragment", "append-size=2MiB"},
 		},
 	} {

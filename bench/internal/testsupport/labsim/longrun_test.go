@@ -143,7 +143,7 @@ func TestWindowCountsFsyncsThatVary(t *testing.T) {
 	}
 }
 
-func TestLongRunOfSetbacks(t *testing.T) {
+func TestLongRunOfRareEvents(t *testing.T) {
 	testutil.SkipUnlessSoak(t)
 	for _, flags := range []string{lossyLoad, snapshotLoad, rareLossLoad} {
 		assert.Empty(t, checkLongRun(t, flags, "", results.MetricThroughput))

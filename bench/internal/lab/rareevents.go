@@ -30,33 +30,33 @@ const (
 	fsyncsForMean = 100
 
 	// The counters are read whenever the load has aged by a twentieth, which is twice as often as it checks them.
-	setbackPollDivisor = 20
-	minSetbackPoll     = load.MinCountedLength / 2
+	rareEventPollDivisor = 20
+	minRareEventPoll     = load.MinCountedLength / 2
 )
 
-// setbackSource is a link that loses packets, a disk that snapshots take bandwidth from, or one whose fsyncs vary.
-type setbackSource struct {
+// rareEventSource is a link that loses packets, a disk that snapshots take bandwidth from, or one whose fsyncs vary.
+type rareEventSource struct {
 	node *cluster.Node
-	// read returns the number of setbacks since the node started, and the time that has depended on them.
+	// read returns the number of rare events since the node started, and the time that has depended on them.
 	read func(*driver.Observation) (count uint64, affected time.Duration)
-	// alwaysMatters replaces that time by all of the load's, from the first setback on. A hosted node may
+	// alwaysMatters replaces that time by all of the load's, from the first rare event on. A hosted node may
 	// never have one, however long the load waits.
 	alwaysMatters bool
 }
 
-// setbackMonitor follows the counters of a simulated cluster for [load.Counting]. It polls in the background,
+// rareEventMonitor follows the counters of a simulated cluster for [load.Counting]. It polls in the background,
 // because a busy node responds late.
-type setbackMonitor struct {
+type rareEventMonitor struct {
 	observe driver.ObserveFunc
-	sources []setbackSource
+	sources []rareEventSource
 	before  map[*cluster.Node]*driver.Observation // without the load, but with its preload
 
-	mu       sync.Mutex
-	setbacks []load.Setback // of each source
+	mu         sync.Mutex
+	rareEvents []load.RareEvent // has an element for each source
 }
 
-// newSetbackMonitor returns a monitor for the load that is about to begin.
-func (t *trial) newSetbackMonitor(ctx context.Context) *setbackMonitor {
+// newRareEventMonitor returns a monitor for the load that is about to begin.
+func (t *trial) newRareEventMonitor(ctx context.Context) *rareEventMonitor {
 	s := t.spec
 	cfg, c := &s.Load, &s.Cluster
 	usesLinks := cfg.Writes() || arithmetic.ReadsAskQuorum(s)
@@ -67,7 +67,7 @@ func (t *trial) newSetbackMonitor(ctx context.Context) *setbackMonitor {
 		fsyncs = fsyncsForMean
 	}
 
-	m := &setbackMonitor{observe: t.bed.ObserveProgress}
+	m := &rareEventMonitor{observe: t.bed.ObserveProgress}
 	for _, n := range t.bed.Nodes.Nodes() {
 		for _, peer := range t.bed.Nodes.Nodes() {
 			carriesLog := n.ID == t.bed.FirstLeader && peer != n
@@ -91,38 +91,39 @@ func (t *trial) newSetbackMonitor(ctx context.Context) *setbackMonitor {
 	return m
 }
 
-func (m *setbackMonitor) addLink(n *cluster.Node, peer uint64) {
+func (m *rareEventMonitor) addLink(n *cluster.Node, peer uint64) {
 	read := func(status *driver.Observation) (uint64, time.Duration) {
 		counters := status.Links[peer]
 		return counters["tcp_retransmissions"], time.Duration(counters["tcp_loss_limited_nanos"])
 	}
-	m.sources = append(m.sources, setbackSource{node: n, read: read})
-	m.setbacks = append(m.setbacks, load.Setback{Name: "packet losses", InWarmup: warmupLosses, InWindow: windowLosses})
+	m.sources = append(m.sources, rareEventSource{node: n, read: read})
+	losses := load.RareEvent{Name: "packet losses", InWarmup: warmupLosses, InWindow: windowLosses}
+	m.rareEvents = append(m.rareEvents, losses)
 }
 
 // addDisk charges snapshots their share of the disk's busy time even before the first one, when a node is
 // faster than it will ever be again.
-func (m *setbackMonitor) addDisk(n *cluster.Node, share float64) {
+func (m *rareEventMonitor) addDisk(n *cluster.Node, share float64) {
 	read := func(status *driver.Observation) (uint64, time.Duration) {
 		counters := status.Counters
 		count := max(counters["snapshots_saved"], counters["snapshots_installed"])
 		return count, time.Duration(share * float64(counters["disk_bandwidth_busy_nanos"]))
 	}
-	m.sources = append(m.sources, setbackSource{node: n, read: read})
-	m.setbacks = append(m.setbacks, load.Setback{Name: "snapshots", InWarmup: 1, InWindow: windowSnapshots})
+	m.sources = append(m.sources, rareEventSource{node: n, read: read})
+	m.rareEvents = append(m.rareEvents, load.RareEvent{Name: "snapshots", InWarmup: 1, InWindow: windowSnapshots})
 }
 
 // addTail counts fsyncs however little of the time they take, because every write waits for one.
-func (m *setbackMonitor) addTail(n *cluster.Node, fsyncs uint64) {
+func (m *rareEventMonitor) addTail(n *cluster.Node, fsyncs uint64) {
 	read := func(status *driver.Observation) (uint64, time.Duration) {
 		return status.Counters["wal_fsyncs"], 0
 	}
-	m.sources = append(m.sources, setbackSource{node: n, read: read, alwaysMatters: true})
-	m.setbacks = append(m.setbacks, load.Setback{Name: "fsyncs", InWarmup: 1, InWindow: fsyncs})
+	m.sources = append(m.sources, rareEventSource{node: n, read: read, alwaysMatters: true})
+	m.rareEvents = append(m.rareEvents, load.RareEvent{Name: "fsyncs", InWarmup: 1, InWindow: fsyncs})
 }
 
 // statuses returns the status of each node that has a source, or nil for one that does not respond.
-func (m *setbackMonitor) statuses(ctx context.Context) map[*cluster.Node]*driver.Observation {
+func (m *rareEventMonitor) statuses(ctx context.Context) map[*cluster.Node]*driver.Observation {
 	statuses := map[*cluster.Node]*driver.Observation{}
 	for _, source := range m.sources {
 		if _, isKnown := statuses[source.node]; !isKnown {
@@ -132,10 +133,10 @@ func (m *setbackMonitor) statuses(ctx context.Context) map[*cluster.Node]*driver
 	return statuses
 }
 
-// run updates the setbacks until ctx is done.
-func (m *setbackMonitor) run(ctx context.Context) {
+// run updates the counts of the rare events until ctx is done.
+func (m *rareEventMonitor) run(ctx context.Context) {
 	began := time.Now()
-	for len(m.sources) > 0 && timer.Sleep(ctx, max(minSetbackPoll, time.Since(began)/setbackPollDivisor)) == nil {
+	for len(m.sources) > 0 && timer.Sleep(ctx, max(minRareEventPoll, time.Since(began)/rareEventPollDivisor)) == nil {
 		statuses := m.statuses(ctx)
 		m.mu.Lock()
 		for i, source := range m.sources {
@@ -144,19 +145,19 @@ func (m *setbackMonitor) run(ctx context.Context) {
 			}
 			countBefore, affectedBefore := source.read(cmp.Or(m.before[source.node], &driver.Observation{}))
 			count, affected := source.read(statuses[source.node])
-			m.setbacks[i].Count = count - countBefore
-			m.setbacks[i].Share = float64(affected-affectedBefore) / float64(time.Since(began))
-			if source.alwaysMatters && m.setbacks[i].Count > 0 {
-				m.setbacks[i].Share = 1
+			m.rareEvents[i].Count = count - countBefore
+			m.rareEvents[i].Share = float64(affected-affectedBefore) / float64(time.Since(began))
+			if source.alwaysMatters && m.rareEvents[i].Count > 0 {
+				m.rareEvents[i].Share = 1
 			}
 		}
 		m.mu.Unlock()
 	}
 }
 
-// latest implements load.Counting.Setbacks. It may be called concurrently with run.
-func (m *setbackMonitor) latest() []load.Setback {
+// latest implements load.Counting.RareEvents. It may be called concurrently with run.
+func (m *rareEventMonitor) latest() []load.RareEvent {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return slices.Clone(m.setbacks)
+	return slices.Clone(m.rareEvents)
 }

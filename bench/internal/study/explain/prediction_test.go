@@ -32,7 +32,7 @@ const fullLink = "link-bandwidth=10MB/s link-delay=1ms value-size=10kB keys=10 "
 // Both the link and the clients, which wait for the disk, allow about 1,050 ops/s.
 const fullLinkAndDisk = "preset=saved/etcd disk-delay=20ms clients=42 link-bandwidth=1100kB/s value-size=1kB keys=10"
 
-func TestFullLinkLeavesRoomOnlyForAFasterOne(t *testing.T) {
+func TestOnlyAFasterLinkHasHeadroomOnAFullOne(t *testing.T) {
 	s := system{flags: fullLink, reached: "chunk_size_reached log_retention_reached inflight_messages_reached"}
 	assert.Equal(t, []string{"link-bandwidth=20MB/s"}, s.screened(t))
 }
@@ -40,8 +40,8 @@ func TestFullLinkLeavesRoomOnlyForAFasterOne(t *testing.T) {
 func TestOnlyWhatCanHelpIsTried(t *testing.T) {
 	type gains = map[string]float64
 	for name, tt := range map[string]struct {
-		system      system
-		tried, left string // names of variants, separated by commas
+		system         system
+		tried, untried string // names of variants, separated by commas
 	}{
 		"compression on a full link": {
 			system: system{flags: fullLink + "value-compressibility=0.5"}, tried: "compression=zstd",
@@ -54,7 +54,7 @@ func TestOnlyWhatCanHelpIsTried(t *testing.T) {
 		},
 		"two limits that hide each other": {
 			system: system{flags: fullLink + "nic-bandwidth=20MB/s"},
-			tried:  "nic-bandwidth=40MB/s link-bandwidth=20MB/s", left: "link-bandwidth=20MB/s, nic-bandwidth=40MB/s",
+			tried:  "nic-bandwidth=40MB/s link-bandwidth=20MB/s", untried: "link-bandwidth=20MB/s, nic-bandwidth=40MB/s",
 		},
 		"small writes may gain on a full link": {
 			system: system{flags: "link-bandwidth=10MB/s link-delay=1ms large-value-size=1MB"},
@@ -64,11 +64,11 @@ func TestOnlyWhatCanHelpIsTried(t *testing.T) {
 			system: system{flags: fullLink + "events=slow+2+by+1ms+at+1ms+for+1ms"}, tried: "batching=none",
 		},
 		"a load that fails on a full link": {
-			system: system{flags: fullLink, cures: "batching=none"}, tried: "batching=none",
+			system: system{flags: fullLink, remedies: "batching=none"}, tried: "batching=none",
 		},
 		"a p99 that is all round trip": { // the fake p99 is 10 ms
 			system: system{flags: "link-delay=5ms rate=1000", tailGains: gains{}},
-			tried:  "link-delay=2.5ms", left: "batching=none",
+			tried:  "link-delay=2.5ms", untried: "batching=none",
 		},
 		"a p99 above the round trip": {
 			system: system{flags: "link-delay=2ms rate=1000", tailGains: gains{}}, tried: "batching=none",
@@ -82,30 +82,30 @@ func TestOnlyWhatCanHelpIsTried(t *testing.T) {
 			tried:  "batching=none",
 		},
 		"a timeout against an election on a full link": {
-			system: system{flags: fullLink, calms: "election-ticks=40"}, tried: "election-ticks=40",
+			system: system{flags: fullLink, avoidsElection: "election-ticks=40"}, tried: "election-ticks=40",
 		},
 		"one pair for two settings": {
 			system: system{
 				flags:   "link-delay=2ms value-size=14kB keys=10 tcp-buffer=64KiB link-bandwidth=14MB/s",
 				reached: "tcp_buffer_reached",
 			},
-			tried: "tcp-buffer=4MiB link-bandwidth=28MB/s", left: "tcp-buffer=256KiB link-bandwidth=28MB/s",
+			tried: "tcp-buffer=4MiB link-bandwidth=28MB/s", untried: "tcp-buffer=256KiB link-bandwidth=28MB/s",
 		},
 		"large appends that have not stalled": {system: system{flags: "chunking=none"}, tried: "batching=none"},
 		"large appends under a load that fails for another reason": {
-			system: system{flags: "chunking=none", cures: "batching=none", limit: results.LimitFollowerFallsBehind},
+			system: system{flags: "chunking=none", remedies: "batching=none", limit: results.LimitFollowerFallsBehind},
 			tried:  "batching=none",
 		},
-		"a free CPU":           {system: system{flags: "link-delay=1ms cores=0"}, left: "codec=zero-copy"},
+		"a free CPU":           {system: system{flags: "link-delay=1ms cores=0"}, untried: "codec=zero-copy"},
 		"a CPU that may limit": {system: system{flags: "link-delay=1ms"}, tried: "codec=zero-copy"},
 		"a buffer that only saves CPU time": {
 			system: system{flags: "grpc-write-buffer=64KiB", reached: "full_write_buffers"},
-			tried:  "grpc-write-buffer=256KiB", left: "grpc-write-buffer=16KiB",
+			tried:  "grpc-write-buffer=256KiB", untried: "grpc-write-buffer=16KiB",
 		},
 		"a single client": {system: system{flags: "storage=wal disk-delay=500us clients=1"}, tried: "clients=4"},
 
-		"a design to which the arithmetic points": {
-			system: system{flags: "preset=saved/etcd disk-delay=20ms"}, tried: "batching=adaptive", left: "lanes=shared",
+		"a design with a predicted gain": {
+			system: system{flags: "preset=saved/etcd disk-delay=20ms"}, tried: "batching=adaptive", untried: "lanes=shared",
 		},
 		"a design that would lower the latency": {
 			system: system{
@@ -114,7 +114,7 @@ func TestOnlyWhatCanHelpIsTried(t *testing.T) {
 			},
 			tried: "raft-loop=blocking",
 		},
-		"a design to which a counter points": {
+		"a design for which a counter is evidence": {
 			system: system{flags: "preset=saved/etcd op=get", reached: "inflight_read_rounds_reached"},
 			tried:  "inflight-read-rounds=4",
 		},
@@ -123,23 +123,23 @@ func TestOnlyWhatCanHelpIsTried(t *testing.T) {
 				flags: "preset=etcd disk-delay=10ms link-delay=1ms", reached: "tcp_buffer_reached",
 				gains: gains{"tcp-buffer=16MiB": 1.2},
 			},
-			left: "AsyncStorageWrites=true",
+			untried: "AsyncStorageWrites=true",
 		},
 		"no design if two options help together": {
 			system: system{
 				flags: "preset=etcd disk-delay=10ms link-delay=1ms", reached: "tcp_buffer_reached",
 				gains: gains{"tcp-buffer=16MiB snapshot-count=40000": 1.2},
 			},
-			left: "AsyncStorageWrites=true",
+			untried: "AsyncStorageWrites=true",
 		},
 		"no undoing of all flags if one makes the load work": {
-			system: system{flags: "batching=none packing=entry", cures: "batching=greedy"},
-			left:   "batching=greedy packing=packed",
+			system:  system{flags: "batching=none packing=entry", remedies: "batching=greedy"},
+			untried: "batching=greedy packing=packed",
 		},
 		"no search among the flags if one gains as much as all": {
-			system: system{flags: "batching=none lanes=shared packing=entry", gains: gains{"batching=greedy": 2}},
-			tried:  "batching=greedy lanes=split packing=packed",
-			left:   "batching=greedy lanes=split, batching=greedy packing=packed",
+			system:  system{flags: "batching=none lanes=shared packing=entry", gains: gains{"batching=greedy": 2}},
+			tried:   "batching=greedy lanes=split packing=packed",
+			untried: "batching=greedy lanes=split, batching=greedy packing=packed",
 		},
 		"a design of raftkv beside its settings": {
 			system: system{flags: "storage=wal", gains: gains{"batching=adaptive": 2}}, tried: "raft-loop=early-apply",
@@ -149,13 +149,13 @@ func TestOnlyWhatCanHelpIsTried(t *testing.T) {
 				flags: "link-delay=1ms", reached: "tcp_buffer_reached batch_count_reached",
 				gains: gains{"tcp-buffer=16MiB": 2},
 			},
-			left: "tcp-buffer=16MiB batch-count=16384",
+			untried: "tcp-buffer=16MiB batch-count=16384",
 		},
 		"no step that the arithmetic rules out": { // 64 KiB carry 1,000 ops/s
 			system: system{
 				flags: "link-delay=2ms value-size=14kB tcp-buffer=64KiB", gains: gains{"tcp-buffer=4MiB": 10},
 			},
-			tried: "tcp-buffer=1MiB", left: "tcp-buffer=256KiB",
+			tried: "tcp-buffer=1MiB", untried: "tcp-buffer=256KiB",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -165,7 +165,7 @@ func TestOnlyWhatCanHelpIsTried(t *testing.T) {
 					assert.Contains(t, names, name)
 				}
 			}
-			for name := range strings.SplitSeq(tt.left, ", ") {
+			for name := range strings.SplitSeq(tt.untried, ", ") {
 				assert.NotContains(t, names, name)
 			}
 		})
