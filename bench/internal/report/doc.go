@@ -5,7 +5,7 @@
 //	...
 //	err = page.Digest(r).WriteText(os.Stdout)
 //	...
-//	err = page.Save(r) // writes report.html and results.json to the run directory
+//	err = page.Save(r) // writes report.html, report.md and results.json to the run directory
 //
 // A [Report] is plain data: the run, its summary, the judge's answer, and the [Findings] of its study. Its methods
 // say what every format needs: the [Report.Conclusions], the [Report.Conditions], and what to call a variant.

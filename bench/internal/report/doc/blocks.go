@@ -150,6 +150,8 @@ func (p Properties) isEmpty(Detail) bool { return len(p.Items) == 0 }
 type Command struct {
 	Purpose string
 	Line    string
+	// Local marks a command that opens a file of this machine. Markdown omits it, because it is read elsewhere.
+	Local bool
 }
 
 // Commands is a list of commands that work when pasted.

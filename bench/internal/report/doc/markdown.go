@@ -2,6 +2,7 @@ package doc
 
 import (
 	"cmp"
+	"fmt"
 	"io"
 	"regexp"
 	"strings"
@@ -12,11 +13,41 @@ import (
 // markdownMarks precede the items of notes.
 var markdownMarks = map[Severity]string{Passed: "✓", Warning: "⚠️", Alert: "❌"}
 
+// Images are charts as SVG files, which only Markdown with a [Gallery] shows.
+type Images []Image
+
+func (i Images) isEmpty(form Detail) bool { return form == Full || len(i) == 0 }
+
+// Image is a chart as a file.
+type Image struct {
+	// Name says what kind of chart it is. It must be fit for a file name and a URL.
+	Name  string
+	Title string
+	// Draw writes the SVG. It may fail only if the writer does.
+	Draw func(io.Writer) error
+}
+
+// Gallery collects the images of a Markdown text.
+type Gallery struct {
+	// Path returns where the image with a name goes, relative to the text and without an extension. Further images
+	// with the same path get the suffixes -2, -3 and so on.
+	Path func(name string) string
+	// Files has the content of each image that was embedded so far, by its path.
+	Files map[string]string
+}
+
 // WriteMarkdown writes the brief form of the document as GitHub Flavored Markdown, for example for
 // the summary of a pull request. The output has no links, images or HTML, whatever the text of the
-// document; see [EscapeMarkdown]. It fails only if w does.
+// document; see [EscapeMarkdown]. It has no absolute paths either. It fails only if w does.
 func (d Document) WriteMarkdown(w io.Writer) error {
-	var m markdown
+	_, err := io.WriteString(w, d.Markdown(nil))
+	return err
+}
+
+// Markdown returns the text of [Document.WriteMarkdown]. If g is not nil, it also embeds the [Images], and adds
+// their files to g.
+func (d Document) Markdown(g *Gallery) string {
+	m := markdown{gallery: g}
 	m.blocks(d.Preface, 2)
 	m.heading(1, d.Title)
 	m.blocks(d.Intro, 2)
@@ -25,31 +56,74 @@ func (d Document) WriteMarkdown(w io.Writer) error {
 			m.add("---")
 		}
 		m.block(s, 2)
+		m.dropIfLast("---")
 	}
 	// The output is often appended to a file, whose last paragraph must not continue.
-	_, err := io.WriteString(w, "\n"+m.String()+"\n")
-	return err
+	return "\n" + m.finish() + "\n"
 }
 
-// Markdown formats the brief form of some blocks for use within a Markdown document, with headings
-// of the third level. The result does not end with a newline.
-func Markdown(blocks ...Block) string {
-	var m markdown
+// Markdown is like [Document.Markdown] for blocks within another Markdown document. Their headings are of the third
+// level, and the result does not end with a newline.
+func Markdown(g *Gallery, blocks ...Block) string {
+	m := markdown{gallery: g}
 	m.blocks(blocks, 3)
-	return m.String()
+	return m.finish()
 }
 
 // markdown renders blocks as a list of Markdown blocks.
-type markdown []string
+type markdown struct {
+	parts   []string
+	gallery *Gallery // nil to omit the images
+}
 
-func (m markdown) String() string { return strings.Join(m, "\n\n") }
+// finish returns the text. It shortens the absolute paths in it, and to the same names those in the images.
+func (m *markdown) finish() string {
+	text := strings.Join(m.parts, "\n\n")
+	shorten := pathShortener(text)
+	if m.gallery != nil {
+		for file, svg := range m.gallery.Files {
+			m.gallery.Files[file] = shorten(svg)
+		}
+	}
+	return shorten(text)
+}
 
 // add appends a Markdown block that consists of the given lines, if there are any.
 func (m *markdown) add(lines ...string) {
 	if text := strings.Join(lines, "\n"); text != "" {
-		*m = append(*m, text)
+		m.parts = append(m.parts, text)
 	}
 }
+
+// dropIfLast removes a heading or a rule that nothing has followed, because Markdown omits some blocks.
+func (m *markdown) dropIfLast(part string) {
+	if last := len(m.parts) - 1; last >= 0 && m.parts[last] == part {
+		m.parts = m.parts[:last]
+	}
+}
+
+func (m *markdown) images(images Images) {
+	g := m.gallery
+	if g == nil {
+		return
+	}
+	if g.Files == nil {
+		g.Files = map[string]string{}
+	}
+	for _, image := range images {
+		file := g.Path(image.Name) + ".svg"
+		for n := 2; g.Files[file] != ""; n++ {
+			file = fmt.Sprintf("%s-%d.svg", g.Path(image.Name), n)
+		}
+		var svg strings.Builder
+		_ = image.Draw(&svg) // a builder cannot fail
+		g.Files[file] = printable.Text(svg.String())
+		m.add("![" + EscapeMarkdown(withoutBrackets.Replace(image.Title)) + "](" + file + ")")
+	}
+}
+
+// withoutBrackets keeps a title from ending the description of its image.
+var withoutBrackets = strings.NewReplacer("[", "(", "]", ")")
 
 func (m *markdown) heading(level int, title string) {
 	const maxLevel = 6
@@ -73,11 +147,10 @@ func (m *markdown) block(b Block, level int) {
 		m.add(escapeLine(b.Text))
 	case Conclusions:
 		for _, c := range b {
-			command := c.Command
-			c.Command = ""
-			m.add("> " + escapeLine(c.String()))
-			if command != "" {
-				m.code(printable.Line(command))
+			statement := join(" ", c.Text, join(" ", c.Remarks...))
+			m.add("> " + escapeLine(join(": ", join("; ", c.Conditions...), statement)))
+			if c.Command != "" {
+				m.code(printable.Line(c.Command))
 			}
 		}
 	case Note:
@@ -99,8 +172,10 @@ func (m *markdown) block(b Block, level int) {
 		m.heading(level, b.Title)
 		var items []string
 		for _, c := range b.Items {
-			label := strings.TrimSuffix(c.Purpose, ":") + ":"
-			items = append(items, "- "+escapeLine(label)+" "+codeSpan(printable.Line(c.Line)))
+			if !c.Local {
+				label := strings.TrimSuffix(c.Purpose, ":") + ":"
+				items = append(items, "- "+escapeLine(label)+" "+codeSpan(printable.Line(c.Line)))
+			}
 		}
 		m.list(items)
 	case Code:
@@ -114,6 +189,8 @@ func (m *markdown) block(b Block, level int) {
 			title, takeaway := figure.Summary()
 			m.add(escapeLine(join(": ", title, takeaway)))
 		}
+	case Images:
+		m.images(b)
 	case Columns:
 		m.blocks(b.Blocks, level)
 	case Fold:
@@ -122,18 +199,21 @@ func (m *markdown) block(b Block, level int) {
 }
 
 func (m *markdown) section(title string, blocks []Block, level int) {
-	if title != "" {
-		m.heading(level, title)
-		level++
+	if title == "" {
+		m.blocks(blocks, level)
+		return
 	}
-	m.blocks(blocks, level)
+	m.heading(level, title)
+	heading := m.parts[len(m.parts)-1]
+	m.blocks(blocks, level+1)
+	m.dropIfLast(heading)
 }
 
 // list appends list items. They continue a list that precedes them, which would otherwise be
 // rendered with a paragraph for each item.
 func (m *markdown) list(items []string) {
-	if last := len(*m) - 1; last >= 0 && strings.HasPrefix((*m)[last], "- ") {
-		(*m)[last] += "\n" + strings.Join(items, "\n")
+	if last := len(m.parts) - 1; last >= 0 && len(items) > 0 && strings.HasPrefix(m.parts[last], "- ") {
+		m.parts[last] += "\n" + strings.Join(items, "\n")
 		return
 	}
 	m.add(items...)

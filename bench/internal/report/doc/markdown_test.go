@@ -1,6 +1,7 @@
 package doc
 
 import (
+	"io"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -36,13 +37,13 @@ func TestMarkdownShowsTextAsItIs(t *testing.T) {
 		"[label]: url": `\[label]: url`,
 		"    code":     "code",
 	} {
-		assert.Equal(t, want, Markdown(Paragraph{Text: text}))
+		assert.Equal(t, want, Markdown(nil, Paragraph{Text: text}))
 	}
 }
 
 func TestMarkdownCodeCannotBeEnded(t *testing.T) {
-	assert.Equal(t, "````\na\n```\n<b>\n````", Markdown(Code("a\n```\n<b>")))
-	assert.Equal(t, "- Run: `` a` <b> ``", Markdown(Commands{Items: []Command{{Purpose: "Run", Line: "a`\n<b>"}}}))
+	assert.Equal(t, "````\na\n```\n<b>\n````", Markdown(nil, Code("a\n```\n<b>")))
+	assert.Equal(t, "- Run: `` a` <b> ``", Markdown(nil, Commands{Items: []Command{{Purpose: "Run", Line: "a`\n<b>"}}}))
 }
 
 func TestMarkdownSeparatesUntitledSections(t *testing.T) {
@@ -52,5 +53,54 @@ func TestMarkdownSeparatesUntitledSections(t *testing.T) {
 
 func TestMarkdownOmitsEmptyColumns(t *testing.T) {
 	table := Table{Columns: append(TextColumns("a", "b"), NumberColumns("c")...), Rows: [][]string{{"x", Missing, "1"}}}
-	assert.Equal(t, "| a | c |\n| --- | --: |\n| x | 1 |", Markdown(table))
+	assert.Equal(t, "| a | c |\n| --- | --: |\n| x | 1 |", Markdown(nil, table))
+}
+
+func TestMarkdownShortensAbsolutePaths(t *testing.T) {
+	for text, want := range map[string]string{
+		"/home/ann/go/bin/raftbench run ~/lab/load.yaml": "raftbench run load.yaml",
+		"open '/tmp/lab_1/node_1.log': no such file":     `open 'node\_1.log': no such file`,
+		"Use /ci/bin/raftkv. Avoid /ci/bin/raftkv.old.":  "Use raftkv. Avoid raftkv.old.",
+		"Use /ci/bin/raftkv. It is /ci/bin/raftkv":       "Use raftkv. It is raftkv",
+
+		// Two builds keep different names.
+		"server-bin=/ci/old/bin/raftkv,/ci/new/bin/raftkv": "server-bin=old/bin/raftkv,new/bin/raftkv",
+		"/old/raftkv or /new/raftkv":                       "old/raftkv or new/raftkv",
+
+		// Other slashes stay.
+		"../base/bin/raftkv at 5 MB/s/node": "../base/bin/raftkv at 5 MB/s/node",
+		"/raftlab.KV/Put and /metrics":      "/raftlab.KV/Put and /metrics",
+		"http://host/debug/pprof":           "`http://host/debug/pprof`",
+	} {
+		assert.Equal(t, want, Markdown(nil, Paragraph{Text: text}))
+	}
+}
+
+func TestMarkdownOmitsLocalCommands(t *testing.T) {
+	local := []Block{Commands{Items: []Command{{Purpose: "Report", Line: "run/report.html", Local: true}}}}
+	d := Document{Sections: []Section{{Blocks: Paragraphs("a")}, {Title: "Next", Blocks: local}, {Blocks: local}}}
+	assert.Equal(t, "\na\n", d.Markdown(nil))
+}
+
+func TestMarkdownNamesAllConditionsOfAConclusion(t *testing.T) {
+	assert.Equal(t, "> a; b; c: Yes.", Markdown(nil, Conclusions{{Conditions: []string{"a", "b", "c"}, Text: "Yes."}}))
+}
+
+func TestMarkdownEmbedsImagesOnlyWithAGallery(t *testing.T) {
+	image := func(title, svg string) Image {
+		return Image{Name: "curve", Title: title, Draw: func(w io.Writer) error {
+			_, err := io.WriteString(w, svg)
+			return err
+		}}
+	}
+	blocks := []Block{
+		Paragraph{Text: "/ci/old/raftkv /ci/new/raftkv"},
+		Images{image("a](x) [b", "<text>/ci/new/raftkv</text>"), image("c", "\x1b")},
+	}
+	assert.Equal(t, "old/raftkv new/raftkv", Markdown(nil, blocks...))
+
+	g := Gallery{Path: func(name string) string { return "charts/" + name }}
+	assert.Equal(t, "old/raftkv new/raftkv\n\n![a)(x) (b](charts/curve.svg)\n\n![c](charts/curve-2.svg)",
+		Markdown(&g, blocks...))
+	assert.Equal(t, map[string]string{"charts/curve.svg": "<text>new/raftkv</text>", "charts/curve-2.svg": "?"}, g.Files)
 }

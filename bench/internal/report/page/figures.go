@@ -6,7 +6,6 @@ import (
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
-	"raftlab/bench/internal/report/profiles"
 	"raftlab/bench/internal/report/tables"
 )
 
@@ -14,7 +13,7 @@ import (
 // [LoadConditions].
 func figuresDigest(r *report.Report) doc.Document {
 	reports := []*report.Report{r}
-	steps := doc.Commands{Items: slices.Concat(viewSteps(reports), profiles.Steps(reports))}
+	steps := doc.Commands{Items: localSteps(reports)}
 	steps.Items = append(steps.Items, r.Findings.Commands()...)
 	if step := openLoopStep(r); step.Line != "" {
 		steps.Items = append(steps.Items, step)

@@ -26,13 +26,22 @@ func nextStepsSection(reports []*report.Report) doc.Section {
 		return doc.Fold{Title: title, Blocks: []doc.Block{content}}
 	}
 	return doc.Section{ID: "next", Title: "Next steps", Blocks: []doc.Block{
-		doc.InBrief(doc.Commands{Items: slices.Concat(viewSteps(reports), profiles.Steps(reports), steps)}),
+		doc.InBrief(doc.Commands{Items: append(localSteps(reports), steps...)}),
 		doc.InFull(
 			doc.Commands{Items: steps},
 			fold("Experiment definition", doc.Code(r.Run.Experiment.Source)),
 			fold("Machine and build", doc.Properties{Layout: doc.Definitions, Items: environment(r)}),
 		),
 	}}
+}
+
+// localSteps says how to open the HTML report and the profiles.
+func localSteps(reports []*report.Report) []doc.Command {
+	steps := append(viewSteps(reports), profiles.Steps(reports)...)
+	for i := range steps {
+		steps[i].Local = true
+	}
+	return steps
 }
 
 // viewSteps says where the HTML report is.

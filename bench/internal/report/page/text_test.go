@@ -91,7 +91,7 @@ func TestFixedRateIsShown(t *testing.T) {
 
 func TestMarkdownGolden(t *testing.T) {
 	golden.Check(t, filepath.Join("testdata", "comparison.md.golden"),
-		reporttest.Render(t, page.Digest(reporttest.ChunkSizeReport()).WriteMarkdown))
+		reporttest.Render(t, page.Markdown(reporttest.ChunkSizeReport()).WriteMarkdown))
 }
 
 // The brief report counts the failures that it leaves to the page.

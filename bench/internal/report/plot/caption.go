@@ -46,8 +46,8 @@ func withCondition(settings, sentence string) string {
 	return "With " + phrase.InSentence(settings) + ", " + sentence
 }
 
-// ErrorBarCaption says what the error bars of a chart are. It returns "" if there are none.
-func ErrorBarCaption(all []chart.Series) string {
+// errorBarCaption says what the error bars of a chart are. It returns "" if there are none.
+func errorBarCaption(all []chart.Series) string {
 	var estimates []stats.Estimate
 	for _, p := range chart.Points(all) {
 		if p.Y.Hi > p.Y.Lo {

@@ -37,19 +37,9 @@ func newCurveLine(r *report.Report, c *answer.Curve, name string) curveLine {
 func CurveSections(r *report.Report, collapsed bool) []doc.Section {
 	var sections []doc.Section
 	for _, family := range curveFamilies(r, collapsed) {
-		var variants, firsts []*answer.VariantSummary
-		for _, i := range family {
-			onCurve := r.Summary.VariantsOn(&r.Summary.Curves[i])
-			variants = append(variants, onCurve...)
-			firsts = append(firsts, onCurve[0])
-		}
-		first := &r.Summary.Curves[family[0]]
-		var lines []curveLine
-		for i, name := range r.Labels(firsts, first.Setting) {
-			lines = append(lines, newCurveLine(r, &r.Summary.Curves[family[i]], name))
-		}
+		lines, variants := familyLines(r, family)
 		var charts []*chart.Chart
-		for _, metric := range first.Metrics {
+		for _, metric := range lines[0].Metrics {
 			if plot := curveChart(results.MetricByKey(metric), lines...); plot != nil {
 				charts = append(charts, plot)
 			}
@@ -58,12 +48,27 @@ func CurveSections(r *report.Report, collapsed bool) []doc.Section {
 			sections = append(sections, doc.Section{
 				ID:     fmt.Sprint("curve-", family[0]+1),
 				Detail: doc.Full,
-				Title:  phrase.Join(" with ", "By "+first.Setting, r.SharedLabel(variants...)),
+				Title:  phrase.Join(" with ", "By "+lines[0].Setting, r.SharedLabel(variants...)),
 				Blocks: curveCharts(r.Run, charts),
 			})
 		}
 	}
 	return sections
+}
+
+// familyLines returns the lines of a family of curves, and the variants on them.
+func familyLines(r *report.Report, family []int) (lines []curveLine, variants []*answer.VariantSummary) {
+	var firsts []*answer.VariantSummary
+	for _, i := range family {
+		onCurve := r.Summary.VariantsOn(&r.Summary.Curves[i])
+		variants = append(variants, onCurve...)
+		firsts = append(firsts, onCurve[0])
+	}
+	setting := r.Summary.Curves[family[0]].Setting
+	for i, name := range r.Labels(firsts, setting) {
+		lines = append(lines, newCurveLine(r, &r.Summary.Curves[family[i]], name))
+	}
+	return lines, variants
 }
 
 // curveFamilies groups the indexes of the curves that can share their charts: those with the same setting
@@ -179,14 +184,14 @@ func curveChart(metric *results.Metric, lines ...curveLine) *chart.Chart {
 	case slices.ContainsFunc(chart.Points(out.Series), func(p chart.Point) bool { return p.Hollow }):
 		out.AddCaption("On a line with hollow markers, the filled ones are recommended.")
 	}
-	if ErrorBarCaption(out.Series) != "" {
+	if errorBarCaption(out.Series) != "" {
 		band := chart.Key{Text: phrase.BandHeading(all, metric.Key), Sample: chart.Band, Style: style}
 		out.Legend = append(out.Legend, band)
 	}
 
 	slices.SortStableFunc(all.Points, func(a, b answer.CurvePoint) int { return cmp.Compare(a.X, b.X) })
 	all.Points = slices.CompactFunc(all.Points, func(a, b answer.CurvePoint) bool { return a.X == b.X })
-	out.X = CurveAxis(all)
+	out.X = curveAxis(all)
 	out.Y = curveYAxis(out.Series, metric).Labeled(axisTitle(metric), phrase.Formatter(metric))
 	return out
 }
@@ -209,10 +214,10 @@ func curveYAxis(all []chart.Series, metric *results.Metric) chart.Axis {
 	return chart.Linear(hi)
 }
 
-// CurveAxis returns the x axis of a curve. It is logarithmic if the values grow by
+// curveAxis returns the x axis of a curve. It is logarithmic if the values grow by
 // factors, that is, if the middle one is closer to the geometric mean of the ends than to their
 // arithmetic mean.
-func CurveAxis(c *answer.Curve) chart.Axis {
+func curveAxis(c *answer.Curve) chart.Axis {
 	lo := c.Points[0].X
 	hi := c.Points[len(c.Points)-1].X
 	middle := (c.Points[(len(c.Points)-1)/2].X + c.Points[len(c.Points)/2].X) / 2

@@ -12,6 +12,7 @@
 //	spikes.go       latency over time, beside what the nodes were doing
 //	lag.go          how far the followers were behind
 //	sequences.go    the messages of the deciding pair
+//	images.go       the charts that Markdown embeds, and the bars of a comparison
 //
 // A function returns nil if its chart would say no more than a table. A chart has at most [chart.MaxSeries] lines,
 // and selection.go chooses the variants if there are more. [Figures] turns charts into a block of a document.

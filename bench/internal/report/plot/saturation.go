@@ -123,7 +123,7 @@ func plotSaturation(r *report.Report, setting string, allLines []loadLine, laten
 	if slices.ContainsFunc(variants, func(v *answer.VariantSummary) bool { return v.MissesRate() }) {
 		c.AddCaption("Loads with a hollow marker missed their rate: their latency is at least the one shown.")
 	}
-	c.AddCaption(ErrorBarCaption(all))
+	c.AddCaption(errorBarCaption(all))
 	if omitted := len(allLines) - len(lines); omitted > 0 {
 		c.AddCaption(fmt.Sprintf("The chart has %d of %d lines.", len(lines), len(allLines)))
 	}

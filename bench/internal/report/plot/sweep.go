@@ -34,7 +34,7 @@ func LoadSweep(r *report.Report) *chart.Chart {
 	x := chart.Exact(slices.Min(loads), slices.Max(loads), true, ticks)
 	x.Title = loadAxis
 	c := lineChart(phrase.Capitalize(metric.Quantity)+" by "+loadAxis, x, all, axisTitle(metric), phrase.Formatter(metric))
-	c.AddCaption(ErrorBarCaption(all))
+	c.AddCaption(errorBarCaption(all))
 	return ifReadable(c)
 }
 

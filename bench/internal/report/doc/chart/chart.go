@@ -1,7 +1,7 @@
 // Package chart describes charts by their data, and draws them as SVG.
 //
 // A [Chart] holds values and wording, but no pixels. [Chart.HTML] draws it as a figure for a page,
-// and an [Image] draws several charts as the panels of a standalone file. A [DotPlot] is spread
+// and an [Image] draws one or several as a standalone file. A [DotPlot] is spread
 // over the rows of a table, and a [FlameGraph] consists of nested HTML elements. A [Sequence] is a
 // sequence diagram, for a page or an image.
 //
@@ -30,8 +30,7 @@ type Chart struct {
 	Rules    []Rule // without labels
 	Lanes    []Lane // below the plot; the Callouts cross them
 
-	Bars        []Bar
-	BarHeadings []string // of the Labels of a bar, if it has several
+	Bars []Bar
 
 	Legend []Key
 }
@@ -67,14 +66,12 @@ type Rule struct {
 	Label, Tooltip string
 }
 
-// Bar is a horizontal bar that starts at zero. A page shows its Segments, and an [Image] shows its
-// Value with an error bar.
+// Bar is a horizontal bar that starts at zero.
 type Bar struct {
 	Labels   []string // what it stands for
 	Text     string   // its formatted value
-	Value    *stats.Estimate
-	Baseline bool
 	Segments []Segment
+	Lo, Hi   float64 // the ends of an error bar, or both 0; only an [Image] shows it
 }
 
 // Segment is a part of a stacked bar. Its Name is shown inside it if it fits.
@@ -96,6 +93,9 @@ const (
 
 // Strong returns the style with a more opaque shade, for a small area.
 func (s Style) Strong() Style { return s + " strong" }
+
+// Dashed returns the style for a dashed [Arrow].
+func (s Style) Dashed() Style { return s + " dashed" }
 
 // MaxSeries is the number of styles that [Color] returns before it repeats them.
 const MaxSeries = 6

@@ -4,7 +4,6 @@ import (
 	"encoding/xml"
 	"fmt"
 	"html/template"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -140,52 +139,41 @@ func TestDotPlotKeepsCloseValuesTogether(t *testing.T) {
 	assert.InDelta(t, p.x.pixel(37.95), p.x.pixel(38), 3)
 }
 
-func TestImage(t *testing.T) {
-	bars := &Chart{Title: "<&>", Bars: []Bar{
-		{Labels: []string{"<&>"}, Text: "1", Value: &stats.Estimate{Center: 1}, Baseline: true},
-		{Labels: []string{"long"}, Text: "2", Value: &stats.Estimate{Center: 2, Lo: 1, Hi: 4}},
-		{Labels: []string{"none"}, Text: "failed"},
-	}}
-	longLabel := &Chart{Bars: []Bar{{Labels: []string{strings.Repeat("x", 55)}, Value: &stats.Estimate{Center: 1}}}}
-	for _, tt := range []struct {
-		panels []*Chart
-		height int
-		want   string
-	}{
-		{[]*Chart{bars}, 182, `<path class="bar baseline" d="M66.4 97.5H248.4"/>`},
-		{[]*Chart{bars, bars}, 182, `<path class="range" d="M563.4 118.5H794.4"/>`},
-		{[]*Chart{longLabel, longLabel}, 148, `<path class="bar" d="M403 105.5H834"/>`},
-	} {
-		var b strings.Builder
-		img := Image{Title: "<&>", Subtitle: "<&>", Footer: "<&>", Panels: tt.panels}
-		require.NoError(t, img.WriteSVG(&b))
-		svg := wellFormed(t, b.String())
-		assert.Contains(t, svg, `viewBox="0 0 860 `+strconv.Itoa(tt.height)+`"`)
-		assert.Contains(t, svg, tt.want)
+func drawImage(t *testing.T, img Image) string {
+	t.Helper()
+	var b strings.Builder
+	require.NoError(t, img.WriteSVG(&b))
+	return wellFormed(t, b.String())
+}
+
+func TestImageHasThePlotOfThePage(t *testing.T) {
+	c := everyMark()
+	c.Takeaway, c.Caption = "the takeaway", "the caption"
+	c.Legend = append(c.Legend, Key{Text: "an event", Symbol: "7"}, Key{Text: "an outage", Sample: Band, Style: Outage})
+	svg := drawImage(t, Image{Title: "<&>", Subtitle: "<&>", Footer: "<&>", Charts: []*Chart{c}})
+	assert.Contains(t, svg, execute("plot", &figure{Chart: c, Plot: newPlot(c)}))
+	for _, text := range []string{"the takeaway", "the caption", "7", "an event", "an outage"} {
+		assert.Contains(t, svg, ">"+text+"</text>")
 	}
+	assert.Equal(t, 2, strings.Count(svg, `class="band outage"`), "in the plot and in the legend")
+}
+
+func TestImageOfBars(t *testing.T) {
+	bars := func(label string) Image {
+		return Image{Charts: []*Chart{{X: Linear(4).Labeled("ops/s", humanize.Count), Bars: []Bar{
+			{Labels: []string{label}, Text: "two", Segments: []Segment{{Style: Rest, Length: 2}}, Lo: 1, Hi: 4},
+			{Labels: []string{"<&>"}, Text: "failed"},
+		}}}}
+	}
+	svg := drawImage(t, bars("short"))
+	assert.Regexp(t, `class="bar rest" d="M68 [\d.]+H426.4"`, svg, "half of the axis")
+	assert.Regexp(t, `class="range" d="M247.2 [\d.]+H784.8"`, svg)
+	for _, text := range []string{"short", "two", "failed", "4", "ops/s"} {
+		assert.Contains(t, svg, ">"+text+"</text>")
+	}
+	assert.Contains(t, drawImage(t, bars(strings.Repeat("long ", 50))), `class="bar rest" d="M392 `, "labels wrap")
 }
 
 func TestImageWrapsALongSubtitle(t *testing.T) {
-	var b strings.Builder
-	img := Image{Subtitle: strings.Repeat("x", 120) + ", keys=100"}
-	require.NoError(t, img.WriteSVG(&b))
-	assert.Contains(t, b.String(), ">keys=100<")
-	assert.Contains(t, b.String(), `viewBox="0 0 860 107"`)
-}
-
-func TestImageKeepsLabelsApart(t *testing.T) {
-	panel := everyMark()
-	ticks := []Tick{{Value: 1, Label: "first"}, {Value: 2, Label: "next"}, {Value: 100, Label: "last"}}
-	panel.X = Exact(1, 100, false, ticks)
-	at := Point{X: 100}
-	img := Image{Lines: panel, Annotations: []Annotation{{At: at, Text: "<&>"}, {At: at, Text: "a\nb", Below: true}}}
-
-	var b strings.Builder
-	require.NoError(t, img.WriteSVG(&b))
-	svg := wellFormed(t, b.String())
-	assert.Contains(t, svg, ">last<")
-	assert.NotContains(t, svg, ">next<")
-	assert.Contains(t, svg, `end" x="816" y="297">&lt;`)
-	assert.Contains(t, svg, `x="816" y="324">a<`)
-	assert.Contains(t, svg, `x="816" y="342">b<`)
+	assert.Contains(t, drawImage(t, Image{Subtitle: strings.Repeat("x", 120) + ", keys=100"}), ">keys=100<")
 }

@@ -1,112 +1,85 @@
 package chart
 
 import (
-	"cmp"
+	"fmt"
 	"io"
-	"slices"
+	"math"
 	"strings"
 	"unicode/utf8"
 )
 
-// Image is a standalone SVG file with one chart of lines, several of bars, or a sequence diagram. It shows
-// no captions, and a legend only for the diagram.
+// Image is a standalone SVG file with some charts, one below the other, or a sequence diagram.
 type Image struct {
 	Title, Subtitle, Footer string
-	// Lines is a chart with Series, or nil. Annotations label it.
-	Lines       *Chart
-	Annotations []Annotation
-	// Panels all have Bars with the same number of labels. They need no axes, because the longest bar
-	// fills its panel. A row has two panels, unless long labels would leave them no room for their bars.
-	Panels []*Chart
+	// Charts are drawn with their wording and their legends. A title that is the image's is not repeated.
+	Charts []*Chart
 	// Sequence is a diagram with at least one panel, or nil.
 	Sequence *Sequence
 }
 
-// Annotation is a text at a point, in the color of a Style. It is above the point and to its left, or else
-// below it and to its right, so that it stays clear of a line that rises.
-type Annotation struct {
-	At    Point
-	Text  string // may have several lines if it is Below
-	Style Style
-	Below bool
-}
-
-// Dashed returns the style for a dashed line in an [Image], or for a dashed [Arrow].
-func (s Style) Dashed() Style { return s + " dashed" }
-
-// The layout of an image, in pixels. Its width is that of a page on GitHub.
+// The layout of an image, in pixels.
 const (
-	imageWidth     = 860.0
+	imageWidth     = 860.0 // that of a page on GitHub
+	plotImageWidth = 660.0 // of an image with a plot, which would be too tall otherwise
 	imageMargin    = 20.0
-	imageHeader    = 58.0 // title and subtitle
-	imageFooter    = 32.0
-	imageCharWidth = 6.6 // the average at the font size of labels
-	panelsPerRow   = 2
-	panelWidth     = (imageWidth - (panelsPerRow+1)*imageMargin) / panelsPerRow
+	imageRowHeight = 19.0 // of a line of text
+	imageCharWidth = 7.2  // the average in the widest of the usual fonts
+	titleCharWidth = 11.0
+	imageGap       = 6.0 // between a mark and its text
+	keyGap         = 20.0
+	maxLabelWidth  = 360.0 // of a bar
 )
 
-// The layout of a chart with lines, in pixels from the top left corner of the image.
-const (
-	lineLeft   = 84.0
-	lineTop    = 76.0
-	lineBottom = 306.0
-	lineInset  = 24.0
-)
-
-// The layout of a panel with bars, in pixels.
-const (
-	barRowHeight = 21.0
-	barPanelGap  = 8.0  // above a panel
-	barTextGap   = 6.0  // between a bar and its value
-	barLabelGap  = 20.0 // after a column of labels
-	minBarLength = 80.0 // of the longest bar of a panel that shares its row
-)
-
-// sheet is the geometry of an Image, and the data of the template "image".
+// sheet is the geometry of an Image, and the data of the template "image". Its Height grows with what is added.
 type sheet struct {
 	canvas
 	Title         string
 	Width, Height float64
+	Plots         []placedPlot
 	Sequence      *drawnSequence
+}
+
+// placedPlot is the plot of a page, scaled to a rectangle of a sheet.
+type placedPlot struct {
+	Figure              *figure
+	X, Y, Width, Height float64
 }
 
 // WriteSVG draws the image. It fails only if w does.
 func (img *Image) WriteSVG(w io.Writer) error {
-	s := &sheet{Title: img.Title, Width: imageWidth, Height: imageHeader}
-	s.addText("title", imageMargin, 31, img.Title)
-	s.addSubtitle(img.Subtitle)
-	if img.Lines != nil {
-		s.Height = s.addLines(img.Lines, img.Annotations)
+	s := &sheet{Title: img.Title, Width: imageWidth, Height: 2 * imageGap}
+	if len(img.Charts) > 0 && len(img.Charts[0].Bars) == 0 {
+		s.Width = plotImageWidth
+	}
+	for _, line := range wrap(img.Title, (s.Width-2*imageMargin)/titleCharWidth) {
+		s.Height += imageRowHeight + 2
+		s.addText("title", imageMargin, s.Height, line)
+	}
+	s.addParagraph("", img.Subtitle)
+	s.Height += imageGap
+	for _, c := range img.Charts {
+		s.addChart(c)
 	}
 	if img.Sequence != nil {
-		s.Height = s.addSequence(img.Sequence)
+		s.addSequence(img.Sequence)
 	}
-	bars := newBarLayout(img.Panels)
-	for row := range slices.Chunk(img.Panels, bars.panelsPerRow) {
-		top := s.Height
-		for i, c := range row {
-			left := imageMargin + float64(i)*(panelWidth+imageMargin)
-			s.Height = max(s.Height, s.addBarPanel(c, bars, left, top))
-		}
-	}
-	s.Height += imageFooter
-	s.addText("footer", imageMargin, s.Height-13, img.Footer)
+	s.Height += imageGap
+	s.addParagraph("footer", img.Footer)
+	s.Height += 2 * imageGap
 	return templates.ExecuteTemplate(w, "image", s)
 }
 
-// addSubtitle breaks a long subtitle after its commas, and makes room for the further lines.
-func (s *sheet) addSubtitle(text string) {
-	const lineHeight, descent = 17.0, 7.0
-	line := ""
-	for part := range strings.SplitAfterSeq(text, ", ") {
-		if line != "" && imageTextWidth(line+part) > imageWidth-2*imageMargin {
-			s.addText("subtitle", imageMargin, s.Height-descent, line)
-			s.Height += lineHeight
-			line = ""
+// wrap breaks a text at spaces into lines of at most width characters, unless a word is longer.
+func wrap(text string, width float64) []string {
+	var lines []string
+	for word := range strings.FieldsSeq(text) {
+		if last := len(lines) - 1; last >= 0 && float64(utf8.RuneCountInString(lines[last]+word)) < width {
+			lines[last] += " " + word
+		} else {
+			lines = append(lines, word)
 		}
-		line += part
 	}
-	s.addText("subtitle", imageMargin, s.Height-descent, line)
+	return lines
 }
 
 // imageTextWidth estimates the width of a label.
@@ -114,123 +87,117 @@ func imageTextWidth(label string) float64 {
 	return imageCharWidth * float64(utf8.RuneCountInString(label))
 }
 
-// addLines draws a chart with series, and returns its bottom edge.
-func (s *sheet) addLines(c *Chart, annotations []Annotation) float64 {
-	const right = imageWidth - imageMargin
-	x := c.X.place(lineLeft, right, lineInset)
-	y := c.Y.place(lineBottom, lineTop+s.Height-imageHeader, 0)
-	for _, t := range y.ticks(minYTickGap) {
-		class := "grid"
-		if t.Value == 0 {
-			class = "baseline"
-		}
-		s.addHorizontal(class, lineLeft, right, y.pixel(t.Value))
-		s.addText("end", lineLeft-6, y.pixel(t.Value)+4, t.Label)
-	}
-	for _, t := range x.horizontalTicks(imageTextWidth) {
-		s.addText("middle", x.pixel(t.Value), lineBottom+19, t.Label)
-	}
-	s.addText("middle", (x.from+x.to)/2, lineBottom+37, x.Title)
-	s.addSeries(c.Series, x, y)
-	for i := range annotations {
-		s.annotate(&annotations[i], x, y)
-	}
-	return lineBottom + 44
-}
-
-func (s *sheet) annotate(a *Annotation, x, y ruler) {
-	const lineHeight = 18.0
-	class := "annotation " + string(a.Style)
-	lo, hi := Extent(a.At.Y)
-	if !a.Below {
-		s.addText(class+" end", x.pixel(a.At.X), y.pixel(hi)-lineHeight/2, a.Text)
-		return
-	}
-	for i, line := range strings.Split(a.Text, "\n") {
-		s.addText(class, x.pixel(a.At.X), y.pixel(lo)+float64(i+1)*lineHeight, line)
+// addLines adds a row for each line of a text that is wrapped to a width.
+func (s *sheet) addLines(class, text string, left, width float64) {
+	for _, line := range wrap(text, width/imageCharWidth) {
+		s.Height += imageRowHeight
+		s.addText(class, left, s.Height, line)
 	}
 }
 
-// barLayout holds what the panels with bars have in common.
-type barLayout struct {
-	panelsPerRow int
-	labelWidths  []float64
-	barLength    float64 // of the longest bar of a panel, with its error bar
+func (s *sheet) addParagraph(class, text string) {
+	s.addLines(class, text, imageMargin, s.Width-2*imageMargin)
 }
 
-// newBarLayout gives the bars the part of a panel's width that the labels and the values leave.
-func newBarLayout(panels []*Chart) barLayout {
-	layout := barLayout{panelsPerRow: panelsPerRow}
-	widen := func(labels []string) {
-		for i, label := range labels {
-			if i == len(layout.labelWidths) {
-				layout.labelWidths = append(layout.labelWidths, 0)
-			}
-			layout.labelWidths[i] = max(layout.labelWidths[i], imageTextWidth(label)+barLabelGap)
-		}
+func (s *sheet) addChart(c *Chart) {
+	if c.Title != "" && c.Title != s.Title {
+		const boldness = 1.2 // by which the letters of a heading are wider
+		s.Height += imageGap
+		s.addLines("heading", c.Title, imageMargin, (s.Width-2*imageMargin)/boldness)
 	}
-	valueWidth := 0.0
-	for _, c := range panels {
-		widen(c.BarHeadings)
-		for _, bar := range c.Bars {
-			widen(bar.Labels)
-			valueWidth = max(valueWidth, imageTextWidth(bar.Text))
-		}
+	s.addParagraph("label", c.Takeaway)
+	s.Height += imageGap
+	if len(c.Bars) > 0 {
+		s.addBars(c)
+	} else {
+		s.addPlot(c)
 	}
-	layout.barLength = panelWidth - barTextGap - valueWidth
-	for _, labelWidth := range layout.labelWidths {
-		layout.barLength -= labelWidth
-	}
-	if len(panels) == 1 || layout.barLength < minBarLength {
-		layout.panelsPerRow = 1
-		layout.barLength += imageWidth - 2*imageMargin - panelWidth
-	}
-	return layout
+	s.addLegend(c.Legend)
+	s.addParagraph("footer", c.Caption)
 }
 
-// addBarPanel draws a chart with bars, and returns its bottom edge.
-func (s *sheet) addBarPanel(c *Chart, layout barLayout, left, top float64) float64 {
-	y := top + barPanelGap - barRowHeight/2 // the middle of the current row
-	if c.Title != "" {
-		y += barRowHeight
-		s.addText("heading", left, y+4, c.Title)
-	}
-	// addLabels starts a new row, and returns the position after its labels.
-	addLabels := func(class string, labels []string) float64 {
-		y += barRowHeight
-		x := left
-		for i, label := range labels {
-			s.addText(class, x, y+4, label)
-			x += layout.labelWidths[i]
-		}
-		return x
-	}
-	if len(c.BarHeadings) > 1 {
-		addLabels("column", c.BarHeadings)
-	}
+func (s *sheet) addPlot(c *Chart) {
+	const viewWidth, viewHeight = 480, 288 // of the template "plot"
+	p := newPlot(c)
+	width := s.Width - 2*imageMargin
+	height := math.Round((viewHeight + p.LanesHeight) * width / viewWidth)
+	s.Plots = append(s.Plots,
+		placedPlot{Figure: &figure{Chart: c, Plot: p}, X: imageMargin, Y: s.Height, Width: width, Height: height})
+	s.Height += height
+}
 
-	highest := 0.0
+// addBars gives the axis the width that the labels and the values leave.
+func (s *sheet) addBars(c *Chart) {
+	var labelWidth, textWidth float64
 	for _, bar := range c.Bars {
-		if bar.Value != nil {
-			_, hi := Extent(*bar.Value)
-			highest = max(highest, hi)
-		}
+		labelWidth = max(labelWidth, min(maxLabelWidth, imageTextWidth(strings.Join(bar.Labels, ", "))))
+		textWidth = max(textWidth, imageTextWidth(bar.Text))
 	}
-	pixelsPerUnit := layout.barLength / cmp.Or(highest, 1)
+	x := c.X.place(imageMargin+labelWidth+2*imageGap, s.Width-imageMargin-textWidth-2*imageGap, 0)
+	top := s.Height
 	for _, bar := range c.Bars {
-		zero := addLabels("label", bar.Labels)
-		end := zero
-		if bar.Value != nil {
-			lo, hi := Extent(*bar.Value)
-			class := "bar"
-			if bar.Baseline {
-				class = "bar baseline"
-			}
-			end += hi * pixelsPerUnit
-			s.addHorizontal(class, zero, zero+bar.Value.Center*pixelsPerUnit, y)
-			s.addHorizontal("range", zero+max(0, lo)*pixelsPerUnit, end, y)
+		from := s.Height
+		s.addLines("label", strings.Join(bar.Labels, ", "), imageMargin, maxLabelWidth)
+		s.Height = max(s.Height, from+imageRowHeight)
+		baseline := (from + imageRowHeight + s.Height) / 2
+		y := baseline - 4
+		end := 0.0
+		for _, segment := range bar.Segments {
+			s.addHorizontal("bar "+string(segment.Style), x.pixel(end), x.pixel(end+segment.Length), y)
+			end += segment.Length
 		}
-		s.addText("label", end+barTextGap, y+4, bar.Text)
+		if bar.Hi > bar.Lo {
+			s.addHorizontal("range", x.pixel(bar.Lo), x.pixel(bar.Hi), y)
+		}
+		s.addText("label", x.pixel(max(end, bar.Hi))+imageGap, baseline, bar.Text)
+		s.Height += 3
 	}
-	return y + barRowHeight/2
+
+	s.Height += imageGap
+	axes := fmt.Sprintf("M%s %vV%vH%s", formatPixel(x.from), top+imageGap, s.Height, formatPixel(x.to))
+	for _, t := range x.placeTicks(x.ticks(0)) {
+		axes += fmt.Sprintf("M%s %vv4", t.At, s.Height)
+		s.Texts = append(s.Texts, text{Class: "middle", X: t.At, Y: formatPixel(s.Height + lineHeight), Text: t.Label})
+	}
+	s.Paths = append(s.Paths, path{Class: "axis", D: axes})
+	s.Height += 2 * lineHeight
+	s.addText("middle", (x.from+x.to)/2, s.Height, x.Title)
+}
+
+func (s *sheet) addLegend(legend []Key) {
+	const sampleWidth = 28.0
+	next := s.Width
+	for _, key := range newLegendKeys(legend) {
+		if key.Symbol != "" { // the events form a list
+			next = s.Width
+		}
+		var x, y float64
+		x, y, next = s.addKeyText(next, sampleWidth, key.Text)
+		switch {
+		case key.Symbol != "":
+			s.addText("heading middle", x+sampleWidth/2, y+4, key.Symbol)
+		case key.IsArea:
+			s.Paths = append(s.Paths, path{Class: key.Class, D: fmt.Sprintf("M%v %vh%vv12H%[1]vz", x, y-6, sampleWidth)})
+		default:
+			s.addHorizontal(key.Class, x, x+sampleWidth, y)
+		}
+		if key.Marker != nil {
+			s.Markers = append(s.Markers, newMarker(key.Style, key.Sample == HollowLine, x+sampleWidth/2, y))
+		}
+	}
+}
+
+// addKeyText adds the text of a key of a legend, whose sample begins at left if the current row has room for both. It
+// returns the left end of the sample's center line, and where the next key begins.
+func (s *sheet) addKeyText(left, sampleWidth float64, text string) (x, y, next float64) {
+	right := s.Width - imageMargin
+	indent := sampleWidth + imageGap
+	if left+indent+imageTextWidth(text) > right {
+		left = imageMargin
+	} else {
+		s.Height -= imageRowHeight
+	}
+	y = s.Height + imageRowHeight - 4
+	s.addLines("", text, left+indent, right-imageMargin-indent)
+	return snap(left), y, left + indent + imageTextWidth(text) + keyGap
 }

@@ -2,7 +2,7 @@ package chart
 
 import "fmt"
 
-// Lane is a labeled strip below a plot, which shares the plot's x axis. Only a page shows it.
+// Lane is a labeled strip below a plot, which shares the plot's x axis.
 type Lane struct {
 	Label string
 	Marks []Mark // in the order in which they are painted
