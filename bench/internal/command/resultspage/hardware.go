@@ -17,7 +17,7 @@ const maxBandwidthShare = 1.01
 
 // checkHardware returns an error if a row claims more writes than its links, interfaces or disks can carry.
 func checkHardware(r *report.Report) error {
-	for _, row := range allRows(groupsOf(r)) {
+	for _, row := range report.WorkingVariants(r) {
 		share, err := bandwidthShare(row.Variant.Config, row.Metrics[results.MetricBytesPerSecond].Center)
 		if err != nil {
 			return err

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"encoding/xml"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -11,15 +10,16 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/page"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/results/rundir"
+	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/testsupport/runtest"
 )
 
-const pageOfTwoRuns = `{{$first := .Run "first"}}{{$second := .Run "second"}}{{.Provenance.Commit}}
-{{.Bars $first "first" "A & B"}}
-{{$second.Table "ops/s"}}
-{{$first.Command}}`
+const pageOfTwoRuns = `{{run "first" | report}}
+
+{{run "second" | report}}`
 
 func readFile(t *testing.T, elements ...string) string {
 	t.Helper()
@@ -47,20 +47,21 @@ func TestWritePage(t *testing.T) {
 	_, err := writePage(runs, out, pageOfTwoRuns)
 	require.NoError(t, err)
 
-	run, err := rundir.Read(filepath.Join(runs, "first"))
+	text := readFile(t, out, "results.md")
+	ordinary := t.TempDir()
+	r, err := all.Load(filepath.Join(runs, "first"))
 	require.NoError(t, err)
-	page := readFile(t, out, "results.md")
-	assert.True(t, strings.HasPrefix(page, run.Environment.Commit), page)
-	assert.Contains(t, page, "\nbin/raftbench run storage ")
-	assert.NotContains(t, page, "--out")
-	assert.Contains(t, page, "![A & B](images/results-first.svg)")
-	assert.Regexp(t, `\n\| memory \| [\d.]+k \| baseline \|`, page)
-
-	var svg struct {
-		Texts []string `xml:"text"`
+	require.NoError(t, page.SaveMarkdown(ordinary, page.Markdown(r)))
+	for line := range strings.Lines(readFile(t, ordinary, page.MarkdownFile)) {
+		if !strings.HasPrefix(line, "#") {
+			assert.Contains(t, text, strings.Replace(strings.TrimSpace(line), "charts/variants", "images/results-first", 1))
+		}
 	}
-	require.NoError(t, xml.Unmarshal([]byte(readFile(t, out, "images", "results-first.svg")), &svg))
-	assert.Subset(t, svg.Texts, []string{"A & B", "memory", "wal"})
+	assert.NotRegexp(t, `(?m)^##? `, text, "the template has the titles")
+	assert.Contains(t, text, "`bin/raftbench run storage ")
+	for _, image := range []string{"results-first.svg", "results-second.svg"} {
+		assert.Equal(t, readFile(t, ordinary, "charts", "variants.svg"), readFile(t, out, "images", image))
+	}
 }
 
 func TestRunsMustBelongTogether(t *testing.T) {
@@ -106,6 +107,17 @@ func TestBandwidthShare(t *testing.T) {
 	}
 }
 
+func analyze(run *results.Run) *report.Report {
+	r := &report.Report{Run: runtest.Planned(run)}
+	all.Analyze(r)
+	return r
+}
+
+func TestStoresAreListedWithoutRaftkv(t *testing.T) {
+	env := results.Environment{Commit: "abc1234", ServerInfo: "nats v2, abc1234 go1.26, etcd 3.7"}
+	assert.Equal(t, "etcd 3.7, nats v2", storesOf(&report.Report{Run: &results.Run{Environment: env}}))
+}
+
 // A run is disturbed by the circumstances of its trials, and never by its A/A control.
 func TestDisturbedRuns(t *testing.T) {
 	busy, incomplete := runtest.Quick(), runtest.Quick()
@@ -121,7 +133,7 @@ func TestDisturbedRuns(t *testing.T) {
 		slower.Variant, slower.OpsPerS = control.ID, trial.OpsPerS/2
 		unlucky.Trials = append(unlucky.Trials, slower)
 	}
-	require.Contains(t, describeControl(analyze(unlucky)), "significantly")
+	require.True(t, analyze(unlucky).Summary.Controls[0].Significant())
 
 	var set runSet
 	for i, run := range []*results.Run{busy, incomplete, unlucky} {

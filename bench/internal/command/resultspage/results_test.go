@@ -37,13 +37,9 @@ func experimentOf(t *testing.T, script, run string) *experiment.Experiment {
 		return e
 	}
 
-	name, isCeiling := strings.CutSuffix(run, "-ceiling")
-	e := studytest.LoadExperiment(t, name)
-	if isCeiling || command[1] == "simulate" {
+	e := studytest.LoadExperiment(t, run)
+	if command[1] == "simulate" {
 		require.NoError(t, e.Set("topology", "simulated"))
-	}
-	if regexp.MustCompile(`(?m)^\w+ ` + run + ` .*--cores 0`).MatchString(script) {
-		require.NoError(t, e.Set("cores", "0"))
 	}
 	return e
 }
@@ -52,7 +48,7 @@ func experimentOf(t *testing.T, script, run string) *experiment.Experiment {
 func TestResultsPageMatchesExperiments(t *testing.T) {
 	script := readFile(t, "../../../../scripts/results")
 	runs, out := t.TempDir(), t.TempDir()
-	for _, match := range regexp.MustCompile(`\.Run "(.+?)"`).FindAllStringSubmatch(pageTemplate, -1) {
+	for _, match := range regexp.MustCompile(`run "([a-z-]+)"`).FindAllStringSubmatch(pageTemplate, -1) {
 		name := match[1]
 		simulated := studytest.Simulate(t, experimentOf(t, script, name), 1)
 		run := runtest.NewBuilder(1, simulated.Experiment).Run
@@ -69,14 +65,19 @@ func TestResultsPageMatchesExperiments(t *testing.T) {
 
 	page := readFile(t, out, "results.md")
 	assert.Regexp(t, "^<!-- Generated", page)
-	assert.Contains(t, page, "\n> `raftbench run ")
-	assert.Regexp(t, "\\| raftkv, `calls=unary` \\|.*\\| baseline \\|", page)
-	assert.Contains(t, page, "| raftkv, `calls=batched` |")
+	assert.NotRegexp(t, `are shown|more (result|group)|has the result of each`, page, "nothing is cut off")
+	sections := strings.Split(page, "\n## ")[2:] // after "Reading the tables"
+	require.NotEmpty(t, sections)
+	for _, section := range sections {
+		title, _, _ := strings.Cut(section, "\n")
+		assert.Contains(t, section, "- Reproduce with: `raftbench run ", title)
+	}
+	for _, image := range regexp.MustCompile(`\]\((images/.+?)\)`).FindAllStringSubmatch(page, -1) {
+		assert.FileExists(t, filepath.Join(out, image[1]))
+	}
 
-	const body = `\n(([^#\n].*)?\n)+` // lines other than headings
-	assert.Regexp(t, `## Cluster size`+body+`\*\*Simulated\*\*: .*2-core nodes`, page)
-	assert.Regexp(t, `\*\*Simulated\*\*.*inflight-messages=2.*packing=entry`, page)
-	assert.Regexp(t, `## Reads`+body+`\*\*Measured\*\*.*`+body+`\*\*Simulated\*\*`, page)
-	assert.Contains(t, readFile(t, out, "images", "results-failover.svg"), "Simulated")
-	assert.Contains(t, readFile(t, out, "images", "results-cliff.svg"), "above 32 KiB")
+	// docs/tuning.md shows these two.
+	assert.Contains(t, readFile(t, out, "images", "results-chunk-size.svg"), ">peer-transport=unary<")
+	assert.Contains(t, readFile(t, out, "images", "results-chunk-size-2.svg"), ">codec=zero-copy<")
+	assert.Contains(t, readFile(t, out, "images", "results-chunk-size-2.svg"), "link-delay=0s")
 }

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/report"
-	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study/all"
 	"raftlab/internal/humanize"
 )
@@ -22,14 +22,11 @@ type runSet struct {
 // load returns the run in the subdirectory with the given name.
 func (s *runSet) load(name string) (*report.Report, error) {
 	dir := filepath.Join(s.dir, name)
-	if i := slices.IndexFunc(s.reports, func(r *report.Report) bool { return r.Dir == dir }); i >= 0 {
-		return s.reports[i], nil
-	}
 	r, err := all.Load(dir)
 	if err != nil {
 		return nil, fmt.Errorf("%w; record it with make results", err)
 	}
-	if err := cmp.Or(s.check(r.Run), checkHardware(r)); err != nil {
+	if err := cmp.Or(s.check(r), checkHardware(r)); err != nil {
 		return nil, fmt.Errorf("%s: %w", dir, err)
 	}
 	s.reports = append(s.reports, r)
@@ -37,7 +34,8 @@ func (s *runSet) load(name string) (*report.Report, error) {
 }
 
 // check returns an error if a run cannot be published along with those loaded so far.
-func (s *runSet) check(run *results.Run) error {
+func (s *runSet) check(r *report.Report) error {
+	run := r.Run
 	env := run.Environment
 	switch {
 	case !run.Complete:
@@ -51,16 +49,16 @@ func (s *runSet) check(run *results.Run) error {
 	if want := first.Run.Environment.Commit; env.Commit != want {
 		return fmt.Errorf("the run measured commit %s, but %s measured %s", env.Commit, first.Dir, want)
 	}
-	if got, want := machineOf(run), machineOf(first.Run); got != want {
-		return fmt.Errorf("the run was measured on %v, but %s on %v", got, first.Dir, want)
+	if got, want := machineOf(r), machineOf(first); got != want {
+		return fmt.Errorf("the run was measured on %s, but %s on %s", got, first.Dir, want)
 	}
 	return nil
 }
 
-// lacksTrials reports whether some variant that did not fail has fewer valid trials than planned.
+// lacksTrials reports whether some variant that worked has fewer valid trials than planned.
 func lacksTrials(r *report.Report) bool {
-	return slices.ContainsFunc(allRows(groupsOf(r)), func(row variantRow) bool {
-		return !row.Failed && row.Trials < r.Run.Experiment.Repetitions
+	return slices.ContainsFunc(report.WorkingVariants(r), func(v *answer.VariantSummary) bool {
+		return v.Trials < r.Run.Experiment.Repetitions
 	})
 }
 
@@ -80,47 +78,18 @@ func (s *runSet) disturbed() []string {
 	return runs
 }
 
-// machine describes the hardware and the system software of a run.
-type machine struct {
-	CPU, Memory, System, Go string
-	Cores                   int
+// machineOf describes the hardware and the system software of a run.
+func machineOf(r *report.Report) string {
+	env := r.Run.Environment
+	return fmt.Sprintf("%d cores (%s, %s, %s/%s, kernel %s, %s)",
+		env.Cores, env.CPU, humanize.Bytes(float64(env.MemoryBytes)), env.OS, env.Arch, env.Kernel, env.Go)
 }
 
-func machineOf(run *results.Run) machine {
-	env := run.Environment
-	return machine{
-		CPU:    env.CPU,
-		Cores:  env.Cores,
-		Memory: humanize.Bytes(float64(env.MemoryBytes)),
-		System: env.OS + "/" + env.Arch + ", kernel " + env.Kernel,
-		Go:     env.Go,
-	}
-}
-
-// provenance says where, when and what the runs measured.
-type provenance struct {
-	machine
-	Commit, Date string
-	// Stores lists the versions of the other stores.
-	Stores string
-}
-
-// provenance describes the runs loaded so far, of which there must be at least one.
-func (s *runSet) provenance() provenance {
-	first := s.reports[0].Run
-	var stores []string
-	for _, r := range s.reports {
-		for server := range strings.SplitSeq(r.Run.Environment.ServerInfo, ", ") {
-			if server != "" && !strings.HasPrefix(server, first.Environment.Commit) {
-				stores = append(stores, server)
-			}
-		}
-	}
+// storesOf lists the versions of the stores other than raftkv that a run measured.
+func storesOf(r *report.Report) string {
+	env := r.Run.Environment
+	isRaftkv := func(server string) bool { return strings.HasPrefix(server, env.Commit) }
+	stores := slices.DeleteFunc(strings.Split(env.ServerInfo, ", "), isRaftkv)
 	slices.Sort(stores)
-	return provenance{
-		machine: machineOf(first),
-		Commit:  first.Environment.Commit,
-		Date:    first.Started.UTC().Format("January 2, 2006"),
-		Stores:  strings.Join(slices.Compact(stores), ", "),
-	}
+	return strings.Join(slices.Compact(stores), ", ")
 }
