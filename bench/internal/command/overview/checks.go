@@ -175,5 +175,8 @@ func paths(o *Overview) []doc.Command {
 			paths = append(paths, doc.Command{Purpose: "Profile", Line: line})
 		}
 	}
+	for i := range paths {
+		paths[i].Local = true
+	}
 	return paths
 }
