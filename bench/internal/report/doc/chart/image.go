@@ -155,11 +155,11 @@ func (s *sheet) addBars(c *Chart) {
 
 	s.Height += imageGap
 	axes := fmt.Sprintf("M%s %vV%vH%s", formatPixel(x.from), top+imageGap, s.Height, formatPixel(x.to))
-	for _, t := range x.placeTicks(x.ticks(0)) {
-		axes += fmt.Sprintf("M%s %vv4", t.At, s.Height)
-		s.Texts = append(s.Texts, text{Class: "middle", X: t.At, Y: formatPixel(s.Height + lineHeight), Text: t.Label})
-	}
 	s.Paths = append(s.Paths, path{Class: "axis", D: axes})
+	for _, t := range x.ticks(0) {
+		s.Paths = append(s.Paths, path{Class: "axis", D: fmt.Sprintf("M%s %vv4", x.coordinate(t.Value), s.Height)})
+		s.addText("middle", x.pixel(t.Value), s.Height+lineHeight, t.Label)
+	}
 	s.Height += 2 * lineHeight
 	s.addText("middle", (x.from+x.to)/2, s.Height, x.Title)
 }
