@@ -37,19 +37,21 @@ func Histogram(r *report.Report, v *answer.VariantSummary) *chart.Chart {
 	return histogramChartOf(r, v, v.Latency, "requests")
 }
 
-// histogramChartOf plots a variant's histogram up to at least its p99. requests names what it counts.
+// histogramChartOf plots a variant's histogram up to at least the percentiles that it marks. requests
+// names what it counts.
 func histogramChartOf(
 	r *report.Report, v *answer.VariantSummary, all *results.Histogram, requests string,
 ) *chart.Chart {
 	d := distribution{variant: v, all: all, succeeded: &results.Histogram{MaxNs: all.MaxNs, Buckets: all.Buckets}}
-	x, numBins := d.axis()
+	callouts := d.callouts()
+	x, numBins := d.axis(callouts)
 	bins, highest := d.bins(x, numBins)
 	c := &chart.Chart{
 		Title:    phrase.Join(" with ", "Latency histogram", phrase.InSentence(r.TitleOf(v))),
 		X:        x.Labeled("latency", humanize.Latency[float64]),
 		Y:        chart.Linear(highest).Labeled("share of "+requests, humanize.Percent),
 		Bins:     bins,
-		Callouts: d.callouts(),
+		Callouts: callouts,
 	}
 	c.AddCaption(describeRepetitions(v))
 	if beyond := d.succeeded.Share(time.Duration(x.At(1)), math.MaxInt64); beyond > 0 {
@@ -72,23 +74,19 @@ type distribution struct {
 // quantile returns a quantile of the successful requests, in nanoseconds. It is positive, as a log axis requires.
 func (d distribution) quantile(q float64) float64 { return max(1, float64(d.succeeded.Quantile(q))) }
 
-// stated returns a quantile as the tables state it, or 0 if it falls among the failed requests.
-func (d distribution) stated(q float64) float64 {
-	if latency := statedPercentile(d.variant, d.all, q); latency < float64(results.FailedLatencyNs) {
-		return max(1, latency)
-	}
-	return 0
-}
-
-// axis returns the latency axis, and the number of bins into which it is divided.
-func (d distribution) axis() (x chart.Axis, numBins int) {
+// axis returns the latency axis, which reaches p99 and all callouts, and the number of its bins.
+func (d distribution) axis(callouts []chart.Rule) (x chart.Axis, numBins int) {
 	numBins = int(min(maxBins, max(maxBins/4, d.succeeded.Count()/minBinCount)))
-	if d.quantile(0.99) > maxLinearTail*d.quantile(0.5) {
-		x = chart.Log(d.quantile(0), d.quantile(1)+1)
+	tail := d.quantile(0.99)
+	for _, c := range callouts {
+		tail = max(tail, c.X)
+	}
+	if tail > maxLinearTail*d.quantile(0.5) {
+		x = chart.Log(d.quantile(0), max(tail, d.quantile(1)+1))
 		x.WidestLabel = "500 ms"
 		return x, numBins
 	}
-	x = chart.Linear(max(d.quantile(0.99), d.stated(0.99)))
+	x = chart.Linear(tail)
 	return x, numBins - numBins%x.Steps() // so that the ticks fall on the edges of bins
 }
 
@@ -106,12 +104,13 @@ func (d distribution) bins(x chart.Axis, numBins int) (bins []chart.Span, highes
 	return bins, highest
 }
 
-// callouts marks p50 and p99, if there are enough samples for them.
+// callouts marks the percentiles that the tables state: those that have enough samples, and do not fall among
+// the failed requests.
 func (d distribution) callouts() []chart.Rule {
 	var rules []chart.Rule
-	for _, key := range []string{results.MetricP50, results.MetricP99} {
-		metric := results.MetricByKey(key)
-		if latency := d.stated(metric.Quantile); latency > 0 && hasSamplesFor(d.succeeded, metric) {
+	for _, metric := range results.Percentiles(results.AllOperations) {
+		latency := max(1, statedPercentile(d.variant, d.all, metric.Quantile))
+		if metric.Quantile < 1 && hasSamplesFor(d.all, metric) && latency < float64(results.FailedLatencyNs) {
 			rules = append(rules, chart.Rule{X: latency, Label: metric.Name + " " + humanize.Latency(latency)})
 		}
 	}

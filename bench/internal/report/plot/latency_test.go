@@ -162,6 +162,33 @@ func TestHistogramChart(t *testing.T) {
 	}
 }
 
+func TestHistogramMarksAndReachesEveryStatedPercentile(t *testing.T) {
+	for _, tail := range []time.Duration{20 * time.Millisecond, time.Second} { // on a linear and a log axis
+		h := load.NewHistogram()
+		h.Record(2*time.Millisecond, 2490)
+		h.Record(tail, 10)
+		run := uniformReport(time.Millisecond).Run
+		for _, trial := range run.TrialsOf("v01", results.TrialMeasured) {
+			setHistogram(trial, results.NewHistogram(h, 0))
+		}
+		r := reporttest.NewReport(run)
+
+		var want, got []string
+		for _, name := range []string{"p50", "p90", "p99", "p99.9"} {
+			percentiles := results.Percentiles(results.AllOperations)
+			metric := percentiles[slices.IndexFunc(percentiles, func(m *results.Metric) bool { return m.Name == name })]
+			want = append(want, name+" "+tables.MetricCell(r.Variant("v01"), metric.Key).Text)
+		}
+		c := plot.HistogramChart(r)
+		for _, callout := range c.Callouts {
+			got = append(got, callout.Label)
+			assert.LessOrEqual(t, callout.X, c.X.At(1), callout.Label)
+		}
+		assert.Equal(t, want, got)
+		assert.Equal(t, tail == time.Second, c.X.IsLog())
+	}
+}
+
 func TestLatencyChartsRequireHistograms(t *testing.T) {
 	run, err := rundir.Read(reporttest.ReferenceRun)
 	require.NoError(t, err)
@@ -316,7 +343,7 @@ func TestChartsStateThePercentilesOfTheTables(t *testing.T) {
 
 		histogram := plot.HistogramChart(r)
 		assert.Equal(t, "p50 "+cell(results.MetricP50), histogram.Callouts[0].Label)
-		assert.Equal(t, "p99 "+cell(results.MetricP99), histogram.Callouts[1].Label)
+		assert.Equal(t, "p99 "+cell(results.MetricP99), histogram.Callouts[2].Label)
 
 		lines := plot.PercentileChart(r)
 		for i, metric := range []string{"p90-latency-ns", results.MetricP99, results.MetricP999} {
