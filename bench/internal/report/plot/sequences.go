@@ -2,6 +2,7 @@ package plot
 
 import (
 	"raftlab/bench/internal/analysis/answer"
+	"raftlab/bench/internal/analysis/answer/stage"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/doc/chart"
@@ -75,6 +76,7 @@ func readRecordings(r *report.Report) *recordings {
 		}
 		other := variants[len(variants)-1-i]
 		side := sequence.Variant{Name: distinguishingSettings(r, v, other), Settings: v.Variant.Config, Recording: rec}
+		side.Stages = measuredStages(v)
 		if v != other {
 			side.Result = phrase.Join(", ", primaryResult(r, v), distinguishingBatchSize(r, v, other))
 		}
@@ -89,6 +91,19 @@ func readRecordings(r *report.Report) *recordings {
 		recs.conditions = phrase.Join(", ", recs.conditions, recs.sides[0].Name)
 	}
 	return recs
+}
+
+// measuredStages returns the value for [sequence.Variant.Stages].
+func measuredStages(v *answer.VariantSummary) map[stage.Path][]*stage.Breakdown {
+	measured := map[stage.Path][]*stage.Breakdown{}
+	for _, path := range stage.Paths {
+		for _, subset := range stage.Subsets {
+			if b := v.Breakdown(path.Stages(), subset); b != nil && !b.ServerOnly {
+				measured[path] = append(measured[path], b)
+			}
+		}
+	}
+	return measured
 }
 
 func (recs *recordings) diagrams(r *report.Report) []*chart.Sequence {

@@ -128,6 +128,57 @@ func TestStepsHaveTheNamesAndColorsOfStages(t *testing.T) {
 	}
 }
 
+func TestUnclearStepsFollowTheMeasuredStages(t *testing.T) {
+	type times = map[stage.Stage]time.Duration
+	const first, last = "60ms client and RPC, or queued on the leader", "10ms client and RPC, or apply and respond"
+	breakdown := func(parts times) *stage.Breakdown {
+		b := &stage.Breakdown{}
+		for s, d := range parts {
+			b.Parts = append(b.Parts, stage.Time{Stage: s, MeanNs: float64(d * ms)})
+			b.TotalNs += float64(d * ms)
+		}
+		return b
+	}
+	for name, tt := range map[string]struct {
+		mean, slowest times
+		want          []string
+	}{
+		"send queue": {
+			mean: times{stage.Replication: 90, stage.Apply: 9, stage.WriteClient: 1},
+			want: []string{"60ms mostly replication: queued on the leader", "10ms mostly apply"},
+		},
+		"the messages explain the replication": {
+			mean: times{stage.FlowControl: 28, stage.Replication: 50, stage.WriteClient: 22},
+			want: []string{"60ms mostly flow control", last},
+		},
+		"slow client": {mean: times{stage.Replication: 40, stage.WriteClient: 60}, want: []string{first, last}},
+		"backlog of an open loop": {
+			mean: times{stage.WriteUnsent: 900, stage.Queue: 69, stage.Replication: 30, stage.WriteClient: 1},
+			want: []string{"60ms mostly waiting for a batch", last},
+		},
+		"one of the slowest": {
+			mean: times{stage.WriteClient: 30}, slowest: times{stage.Queue: 80, stage.WriteClient: 1},
+			want: []string{"60ms mostly waiting for a batch", last},
+		},
+		"unlike the measured ones": {mean: times{stage.Queue: 5}, want: []string{first, last}},
+	} {
+		s := newScript("put", 100)
+		s.Stages = map[stage.Path][]*stage.Breakdown{stage.WritePath: {breakdown(tt.mean), breakdown(tt.slowest)}}
+		s.append(ownIndex, 2, 60, 85)
+		s.ack(ownIndex, 2, 85, 90)
+		steps, _ := s.draw()
+		assert.Equal(t, tt.want, []string{steps[0], steps[len(steps)-1]}, name)
+
+		p := single(s.Variant).Panels[0]
+		assert.Equal(t, p.Steps[0].Spans[0], p.Lifelines[1].Waits[0], "%s: the leader's line has the same wait", name)
+	}
+
+	s := newScript("get", 100)
+	s.Stages = map[stage.Path][]*stage.Breakdown{stage.GetPath: {breakdown(times{stage.CatchUp: 90, stage.GetClient: 10})}}
+	steps, _ := s.draw()
+	assert.Equal(t, []string{"100ms mostly " + phrase.StageName(stage.CatchUp)}, steps)
+}
+
 func TestOnlyABlockingLoopWaitsForTheFsyncsOfOthers(t *testing.T) {
 	const appended, synced = "1ms replication: append to node 2", "10ms disk: fsync on node 2"
 	const acknowledged = "1ms replication: acknowledgment"

@@ -103,7 +103,7 @@ func hopStep(hop []recording.Message) chart.Step {
 // remainderStep returns the time of a request that the steps of its hops leave. If several rounds fit, it spans all
 // of the time that can have passed before or after the request's own.
 func remainderStep(r recording.Request, hops [][]recording.Message, steps []chart.Step) chart.Step {
-	kind := clientOr("queued on a node")
+	kind := besidesRounds
 	step := chart.Step{Label: kind.Name, Duration: latency(r), Spans: []chart.Interval{span(kind, r.Start, r.End)}}
 	if len(hops) == 0 {
 		return step

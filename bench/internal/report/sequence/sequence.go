@@ -5,7 +5,7 @@
 // A recording limits what a diagram can show:
 //
 //   - A node records neither when a request arrives nor when its response leaves, so the first and last steps of
-//     a put don't separate the client's RPC from the leader's queues.
+//     a put don't separate the client's RPC from the leader's queues. The measured stages say which takes longer.
 //   - Forwarded requests, the end of a fault, and changes to the set of voters are not recorded.
 package sequence
 
@@ -13,6 +13,7 @@ import (
 	"cmp"
 	"slices"
 
+	"raftlab/bench/internal/analysis/answer/stage"
 	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/results/recording"
 	"raftlab/internal/xslices"
@@ -36,6 +37,8 @@ type Variant struct {
 	Name, Result string            // head its panel; without a Result, the panel states its time
 	Settings     map[string]string // the effective values, by name
 	Recording    *recording.Recording
+	// Stages are the measured ones of each path and each subset of the requests, as far as they are known.
+	Stages map[stage.Path][]*stage.Breakdown
 }
 
 // Diagrams draws the requests of one variant, or those of two side by side. Further diagrams show what need not

@@ -26,6 +26,13 @@ func clientOr(others string) chart.Kind {
 	return chart.Kind{Name: phrase.StageName(client) + ", or " + others, Style: phrase.StageStyle(client)}
 }
 
+// The kinds of the first and the last step of a write, and of the time of a read outside its ReadIndex round.
+var (
+	arriving      = clientOr("queued on the leader")
+	responding    = clientOr(phrase.StageName(stage.Apply) + " and " + phrase.StageName(stage.Respond))
+	besidesRounds = clientOr("queued on a node")
+)
+
 // waitKinds describe the time between two recorded events. The second applies if the node's WAL holds the request up.
 type waitKinds struct{ plain, behindWAL chart.Kind }
 

@@ -7,7 +7,6 @@ import (
 
 	"raftlab/bench/internal/analysis/answer/stage"
 	"raftlab/bench/internal/report/doc/chart"
-	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results/param"
 	"raftlab/bench/internal/results/recording"
 	"raftlab/internal/xslices"
@@ -231,8 +230,7 @@ func (r *replication) divide(t *timeline) {
 		t.write(own, "the leader", atLeader)
 	}
 	t.stay(r.leader, r.heldUntil, atLeader, true)
-	response := clientOr(phrase.StageName(stage.Apply) + " and " + phrase.StageName(stage.Respond))
-	t.wait(r.leader, r.request.End, waitKinds{response, onLeader.behindWAL})
+	t.wait(r.leader, r.request.End, waitKinds{responding, onLeader.behindWAL})
 }
 
 // arrival describes the time until the entry of a write first appears in the recording.
@@ -242,7 +240,7 @@ func (r *replication) arrival(t *timeline) waitKinds {
 		return waitKinds{withGet, withGet}
 	}
 	kinds := queuedOn("the leader")
-	kinds.plain = clientOr("queued on the leader")
+	kinds.plain = arriving
 	if t.blocksOnFsyncs(r.leader) { // it has not been proposed yet
 		kinds.behindWAL = during(stage.Queue, "behind other fsyncs")
 	}
