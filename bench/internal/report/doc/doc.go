@@ -26,6 +26,8 @@ import (
 type Document struct {
 	// Name is the title of the browser window.
 	Name string
+	// Parents lead to the pages that list this one, from the outermost. Only a page shows them.
+	Parents []Link
 	// Preface precedes the title, and Intro follows it.
 	Preface, Intro []Block
 	Title          string
@@ -34,6 +36,9 @@ type Document struct {
 	// section's first table next to that of the section.
 	Compact bool
 }
+
+// Link is a URL with its text.
+type Link struct{ Text, URL string }
 
 // Detail says in which forms of a document a section appears.
 type Detail int

@@ -51,6 +51,7 @@ func everyBlock(s func(string) string) Document {
 	}
 	return Document{
 		Name:    s("name"),
+		Parents: []Link{{Text: s("All runs"), URL: s("index.html")}},
 		Preface: Paragraphs(s("A preface.")),
 		Title:   s("The title"),
 		Intro: []Block{
@@ -139,10 +140,21 @@ func TestFirstSkipsEmptyBlocks(t *testing.T) {
 	assert.False(t, ok)
 }
 
+func TestPageMarksFlags(t *testing.T) {
+	const open, end = `<span class="flag">`, "</span>"
+	for text, want := range map[string]string{
+		"run --link-delay 5ms --explain --to <b> x": "run " + open + "--link-delay 5ms" + end + " " +
+			open + "--explain" + end + " " + open + "--to &lt;b&gt;" + end + " x",
+		"read-back -13% a--b": "read-back -13% a--b",
+	} {
+		assert.EqualValues(t, want, wholeFlags(text))
+	}
+}
+
 func TestPageDrawsBars(t *testing.T) {
 	table := Table{Columns: TextColumns("name", "", "remark")}
 	table.AddRow("a", Bar(3, 8, 4), "█ is text here")
 	page, err := blocksHTML(table)
 	require.NoError(t, err)
-	assert.Contains(t, string(page), `<td><span class="bar" style="--length: 1.5"></span></td><td>█ is text here</td>`)
+	assert.Contains(t, string(page), `<span class="bar" style="--length: 1.5"></span></td><td>█ is text here</td>`)
 }

@@ -25,7 +25,7 @@ func (t Table) FitsTerminal() bool {
 // moves columns to further tables, which repeat the names of the rows.
 func (t Table) fit(room int) []Table {
 	for i := len(t.Columns) - 1; i >= 0 && t.need() > room; i-- {
-		if slices.ContainsFunc(t.Rows, func(row []string) bool { return i < len(row) && barLength(row[i]) > 0 }) {
+		if t.hasBars(i) {
 			t = t.shortenBars(i, t.need()-room)
 		}
 	}

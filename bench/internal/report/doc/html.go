@@ -5,6 +5,7 @@ import (
 	"html/template"
 	"io"
 	"reflect"
+	"regexp"
 	"strings"
 
 	"raftlab/internal/printable"
@@ -31,7 +32,9 @@ func init() { //nolint:gochecknoinits // the templates and blocksHTML refer to e
 		"shown":       func(blocks []Block) []Block { return shown(blocks, Full) },
 		"stylesheet":  func() template.CSS { return template.CSS(stylesheet) }, //nolint:gosec // embedded
 		"splitAtLink": splitAtLink,
+		"wholeFlags":  wholeFlags,
 		"barLength":   barLength,
+		"hasBars":     Table.hasBars,
 		"verdictOf":   Table.verdictOf,
 		"isAlert":     func(n Note) bool { return n.Severity == Alert },
 		"isBanner":    func(n Note) bool { return n.Severity >= Warning },
@@ -69,4 +72,14 @@ func splitAtLink(p Paragraph) []string {
 		return nil
 	}
 	return []string{before, after}
+}
+
+// flagAndValue matches a flag of a command, and the word that follows it unless that is another flag.
+var flagAndValue = regexp.MustCompile(`\B--[a-z]\S*(?: [^-\s]\S*)?`)
+
+// wholeFlags escapes a text, and marks its flags so that they stay on one line. A browser would break them at any
+// hyphen, and no style turns that off.
+func wholeFlags(text string) template.HTML {
+	marked := flagAndValue.ReplaceAllString(template.HTMLEscapeString(text), `<span class="flag">$0</span>`)
+	return template.HTML(marked) //nolint:gosec // the text has been escaped
 }

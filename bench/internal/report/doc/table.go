@@ -153,6 +153,11 @@ func barLength(cell string) float64 {
 	return float64(eighths) / 8
 }
 
+// hasBars reports whether any cell of a column is a [Bar].
+func (t Table) hasBars(column int) bool {
+	return slices.ContainsFunc(t.Rows, func(row []string) bool { return column < len(row) && barLength(row[column]) > 0 })
+}
+
 // ExpandableTable is a table of named rows, each of which expands to its details on a page. The
 // other formats show only the names and the values.
 type ExpandableTable struct {

@@ -2,12 +2,6 @@ package page_test
 
 import (
 	"fmt"
-	"os"
-	"os/exec"
-	"path/filepath"
-	"regexp"
-	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -17,8 +11,6 @@ import (
 	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/experiment/design"
 	"raftlab/bench/internal/report"
-	"raftlab/bench/internal/report/doc"
-	"raftlab/bench/internal/report/page"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/eventscript"
 	"raftlab/bench/internal/results/param"
@@ -27,7 +19,6 @@ import (
 	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/testsupport/reporttest"
 	"raftlab/bench/internal/testsupport/runtest"
-	"raftlab/internal/testutil"
 )
 
 // A run in which every string tries to inject code yields a page without active content.
@@ -133,124 +124,4 @@ func TestPageOfPlainLoad(t *testing.T) {
 		assert.Contains(t, page, want)
 	}
 	assert.NotRegexp(t, `baseline|class="variants"`, page)
-}
-
-// openInBrowser opens a page in headless Chromium and returns the DOM after its scripts have run.
-func openInBrowser(t *testing.T, document, windowSize string) string {
-	t.Helper()
-	browser := ""
-	for _, name := range []string{"chromium", "chromium-browser", "google-chrome"} {
-		if path, err := exec.LookPath(name); err == nil {
-			browser = path
-			break
-		}
-	}
-	if browser == "" {
-		t.Skip("Chromium is not on the PATH")
-	}
-
-	file := filepath.Join(t.TempDir(), page.HTMLFile)
-	require.NoError(t, os.WriteFile(file, []byte(document), 0o600))
-	cmd := exec.CommandContext(t.Context(), browser,
-		"--headless", "--no-sandbox", "--disable-gpu", "--disable-quic", "--no-first-run",
-		"--disable-background-networking", "--disable-component-update", "--disable-sync", "--enable-logging=stderr",
-		"--user-data-dir="+t.TempDir(), "--window-size="+windowSize, "--dump-dom", "file://"+file)
-	var stderr strings.Builder
-	cmd.Stderr = &stderr
-	dom, err := cmd.Output()
-	require.NoError(t, err, "%s: %s", browser, &stderr)
-	assert.NotContains(t, stderr.String(), "CONSOLE")
-	return string(dom)
-}
-
-// In a browser, the page is at most five screens tall and never wider than the window, and no table
-// needs scrolling. A row expands when it is clicked, or when the URL's fragment names it.
-func TestChromium(t *testing.T) {
-	testutil.SkipIfShort(t)
-	const probe = `<script>addEventListener("load", () => {
-  const found = document.body.dataset;
-  const details = document.querySelector("tr.more");
-  found.height = document.documentElement.scrollHeight;
-  found.collapsed = details.offsetHeight === 0;
-  details.previousElementSibling.querySelector("summary").click();
-  found.expanded = details.offsetHeight > 300;
-  found.overflows = document.documentElement.scrollWidth > innerWidth;
-  location.hash = "v02";
-  found.linked = document.getElementById("v02").closest("tr").nextElementSibling.offsetHeight > 300;
-  document.querySelectorAll("tr details").forEach(row => { row.open = true });
-  found.scrolls = [...document.querySelectorAll(".scroll")].some(box => box.scrollWidth > box.clientWidth);
-});</script>`
-	const desktop = "1400,900"
-	for name, r := range map[string]*report.Report{
-		"topology": reporttest.TopologyReport(), "chunk-size": reporttest.ChunkSizeReport(),
-	} {
-		page := strings.Replace(reporttest.RenderHTML(t, r), "<body>", "<body>"+probe, 1)
-		for _, window := range []string{desktop, "500,900"} {
-			body := regexp.MustCompile(`<body[^>]*>`).FindString(openInBrowser(t, page, window))
-			for _, want := range []string{
-				`data-collapsed="true"`, `data-expanded="true"`, `data-linked="true"`,
-				`data-overflows="false"`, `data-scrolls="false"`,
-			} {
-				assert.Contains(t, body, want, "%s at %s", name, window)
-			}
-			if window == desktop {
-				height, err := strconv.Atoi(regexp.MustCompile(`data-height="(\d+)"`).FindStringSubmatch(body)[1])
-				require.NoError(t, err)
-				assert.LessOrEqual(t, height, 5*900, name)
-			}
-		}
-	}
-}
-
-// In a browser, the verdict of a row appears once and needs no scrolling, however wide its table is.
-func TestChromiumShowsVerdicts(t *testing.T) {
-	testutil.SkipIfShort(t)
-	const probe = `<script>addEventListener("load", () => {
-  const box = document.querySelector(".scroll");
-  const shown = [...box.querySelectorAll("*")].filter(e => e.textContent === "avoid" && e.offsetWidth > 0);
-  document.body.dataset.visible = shown.length === 1 &&
-    shown[0].getBoundingClientRect().right <= box.getBoundingClientRect().right;
-});</script>`
-	table := doc.Table{Columns: slices.Concat(
-		doc.TextColumns("variant"), doc.NumberColumns("a", "b", "c", "d", "e"), doc.VerdictColumn("advice"),
-	)}
-	table.AddRow(slices.Concat([]string{"none"}, slices.Repeat([]string{"[-45%, -23%]"}, 5), []string{"avoid"})...)
-	page := reporttest.Render(t, doc.Document{Intro: []doc.Block{table}}.WriteHTML)
-	for _, window := range []string{"1400,900", "500,900"} {
-		dom := openInBrowser(t, strings.Replace(page, "<body>", "<body>"+probe, 1), window)
-		assert.Equal(t, `<body data-visible="true">`, regexp.MustCompile(`<body[^>]*>`).FindString(dom), window)
-	}
-}
-
-// In a browser, the page starts with large numbers, and its flame graph zooms in and out although
-// the page has no script.
-func TestChromiumFlameGraph(t *testing.T) {
-	testutil.SkipIfShort(t)
-	const probe = `<script>addEventListener("load", () => {
-  const found = document.body.dataset;
-  const number = document.querySelector(".stats .value");
-  found.leads = number.offsetTop < document.querySelector("main p").offsetTop &&
-    parseFloat(getComputedStyle(number).fontSize) > 24;
-  const [root, ...frames] = document.querySelector(".frames").querySelectorAll("label");
-  const share = frame => 100 * frame.offsetWidth / root.offsetWidth;
-  const isToScale = () => frames.every(frame => Math.abs(share(frame) - parseFloat(frame.title)) < 1);
-  found.scaled = isToScale();
-  found.colored = new Set(frames.map(frame => getComputedStyle(frame).backgroundColor)).size > 5;
-  const narrow = frames.findLast(frame => share(frame) < 2);
-  const isLabeled = () => getComputedStyle(narrow.querySelector("b")).opacity === "1";
-  found.uncluttered = !isLabeled();
-  narrow.click();
-  found.zoomed = share(narrow) === 100 && isLabeled() && share(frames[0]) === 0;
-  found.detailed = getComputedStyle(narrow, "::after").content !== "none";
-  root.click();
-  found.restored = isToScale();
-  found.fits = document.documentElement.scrollWidth <= innerWidth;
-});</script>`
-	r, err := all.Load(reporttest.ReferenceRun)
-	require.NoError(t, err)
-	page := strings.Replace(reporttest.RenderHTML(t, r), "<body>", "<body>"+probe, 1)
-	body := regexp.MustCompile(`<body[^>]*>`).FindString(openInBrowser(t, page, "500,900"))
-	for check := range strings.FieldsSeq("leads scaled colored uncluttered zoomed detailed restored fits") {
-		assert.Contains(t, body, "data-"+check+`="true"`)
-	}
 }

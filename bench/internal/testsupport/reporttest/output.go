@@ -59,12 +59,15 @@ func ChartsOf(blocks []doc.Block) []*chart.Chart {
 	return charts
 }
 
-// Render returns what a function writes.
+// markedFlag matches the element in which a page keeps a flag on one line.
+var markedFlag = regexp.MustCompile(`<span class="flag">([^<]*)</span>`)
+
+// Render returns what a function writes. It unmarks the flags of a page, so that a test can search for a command.
 func Render(t *testing.T, write func(io.Writer) error) string {
 	t.Helper()
 	var b bytes.Buffer
 	require.NoError(t, write(&b))
-	return b.String()
+	return markedFlag.ReplaceAllString(b.String(), "$1")
 }
 
 // RenderText returns the brief report, after checking that it suits a narrow terminal.
@@ -126,7 +129,7 @@ var (
 		table caption thead tbody tr th td svg desc g path text circle rect line form label input a`)
 	inertAttributes = strings.Fields(`lang charset name content class id role tabindex title scope colspan open
 		width height viewbox viewBox d x y x1 x2 y1 y2 dy cx cy r stroke-width text-anchor type`)
-	inertStyle = regexp.MustCompile(`^width:[\d.]+%$`)
+	inertStyle = regexp.MustCompile(`^(width:[\d.]+%|--rows: \d+)$`)
 )
 
 // ActiveContent lists everything in a page that could make a browser fetch or run something.

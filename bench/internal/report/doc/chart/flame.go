@@ -10,7 +10,7 @@ import (
 // FlameGraph shows a call tree with callers above their callees, as pprof does.
 //
 // It zooms without a script: each frame is the label of a radio button, and the page's stylesheet
-// widens the frames that contain the checked one and hides their siblings.
+// widens the frames that contain the checked one and shrinks their siblings to nothing.
 type FlameGraph struct {
 	Title    string
 	Takeaway string
@@ -27,6 +27,15 @@ type Frame struct {
 	Callees []Frame
 }
 
+// depth returns the number of rows that the frame and its callees take.
+func (f Frame) depth() int {
+	below := 0
+	for _, callee := range f.Callees {
+		below = max(below, callee.depth())
+	}
+	return 1 + below
+}
+
 // placedFrame is a Frame with its width, as a percentage of that of its caller.
 type placedFrame struct {
 	Label, Tooltip, Width string
@@ -39,8 +48,9 @@ func (g *FlameGraph) HTML() template.HTML {
 	return execute("flame", struct {
 		*FlameGraph
 		Placed placedFrame
+		Rows   int
 		Keys   []legendKey
-	}{FlameGraph: g, Placed: g.place(g.Root, g.Root.Samples), Keys: newLegendKeys(g.Legend)})
+	}{FlameGraph: g, Placed: g.place(g.Root, g.Root.Samples), Rows: g.Root.depth(), Keys: newLegendKeys(g.Legend)})
 }
 
 // Summary returns what a format without graphics shows of the graph.
