@@ -16,8 +16,8 @@ type ProfileResult struct {
 	NoLeaderProfile string `json:"no_leader_profile,omitempty"`
 }
 
-// MinProfileSamples is the number of CPU samples that a readable flame graph needs. Go takes 100
-// samples per second of CPU time.
+// MinProfileSamples is the number of CPU samples below which the narrow frames of a flame graph are
+// mostly noise. Go takes 100 samples per second of CPU time.
 const MinProfileSamples = 300
 
 // The names in the directory of a profile trial. Followers and load generators have directories of

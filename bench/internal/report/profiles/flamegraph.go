@@ -34,13 +34,12 @@ const (
 	maxProfileSize = 16 << 20
 )
 
-// flameGraphs returns the flame graphs of the first leaders, all but one of them on demand. A
-// profile with too few samples has a warning instead.
+// flameGraphs returns the flame graphs of the first leaders, all but one of them on demand.
 func flameGraphs(r *report.Report) []doc.Block {
 	leaders := r.Summary.Profiles.Leaders
 	var blocks []doc.Block
 	for _, leader := range leaders[:min(len(leaders), maxFlameGraphs)] {
-		if leader.FewSamples || profilePath(r.Dir, leader.Dir, results.CPUProfileFile) == "" {
+		if profilePath(r.Dir, leader.Dir, results.CPUProfileFile) == "" {
 			continue
 		}
 		switch graph, err := flameGraph(r, &leader); {

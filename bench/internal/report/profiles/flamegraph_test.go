@@ -73,7 +73,9 @@ func TestFlameGraph(t *testing.T) {
 		assert.Contains(t, page, fmt.Sprintf(".%s {", profiles.LayerStyle(string(layer))), "each layer needs a color")
 	}
 
-	assert.NotContains(t, pageWithProfile(t, 100, encodeProfile(t, "main.main", 100)), "<label", "too few samples")
+	page = pageWithProfile(t, 30, encodeProfile(t, "main.main", 30))
+	assert.Contains(t, page, "<b>main</b>", "a short run has a flame graph too")
+	assert.Contains(t, page, "has only 30 samples")
 }
 
 func TestFlameGraphOfUntrustedProfile(t *testing.T) {

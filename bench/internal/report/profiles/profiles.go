@@ -153,8 +153,8 @@ func profileWarnings(r *report.Report) []string {
 				flag = "--duration"
 			}
 			warnings = append(warnings, fmt.Sprintf(
-				"The profile of %s has only %d of the %d samples that a flame graph needs; use %s %.0fs.",
-				name, leader.Samples, results.MinProfileSamples, flag, needed))
+				"The profile of %s has only %s, so small shares are mostly noise; use %s %.0fs for %d.",
+				name, humanize.Plural(int(leader.Samples), "sample"), flag, needed, results.MinProfileSamples))
 		}
 		if leader.Shared {
 			warnings = append(warnings, fmt.Sprintf(
@@ -164,16 +164,21 @@ func profileWarnings(r *report.Report) []string {
 	return warnings
 }
 
-// layersTable splits the CPU time of the first two leaders by layer.
+// layersTable splits the CPU time of the first two leaders by layer. The layers that have too few samples
+// for a share of their own have one row together.
 func layersTable(r *report.Report) doc.Table {
 	p := r.Summary.Profiles
 	leaders := p.Leaders[:min(len(p.Leaders), 2)]
 	t := doc.Table{Title: "CPU time per " + string(p.Unit) + " by layer", Columns: doc.TextColumns("layer"), Wrap: true}
-	total := []string{"total"}
+	rest, total := []string{"remaining layers"}, []string{"total"}
+	hasRest := false
 	var layers []string
 	for _, leader := range leaders {
 		t.Columns = append(t.Columns, doc.NumberColumns(profileName(r, leader.Variant), "share")...)
 		total = append(total, formatCPUTime(leader.CPUNs, leaders[0].CPUNs), "100%")
+		share := unlistedShare(&leader)
+		rest = append(rest, formatCPUTime(share*leader.CPUNs, leaders[0].CPUNs), humanize.Percent(share))
+		hasRest = hasRest || share > 0
 		for _, layer := range leader.Layers {
 			if !slices.Contains(layers, layer.Name) {
 				layers = append(layers, layer.Name)
@@ -204,10 +209,24 @@ func layersTable(r *report.Report) doc.Table {
 	}
 	if p.Change != nil {
 		t.Columns = append(t.Columns, doc.NumberColumns("change")...)
+		rest = append(rest, doc.Missing)
 		total = append(total, formatCPUChange(leaders[1].CPUNs-leaders[0].CPUNs, leaders[0].CPUNs))
+	}
+	if hasRest {
+		t.AddRow(rest...)
 	}
 	t.AddRow(total...)
 	return t
+}
+
+// unlistedShare returns the share of a profile's samples that none of its Layers has.
+func unlistedShare(p *answer.LeaderProfile) float64 {
+	samples := float64(p.Samples)
+	unlisted := samples
+	for _, layer := range p.Layers {
+		unlisted -= math.Round(layer.Share * samples)
+	}
+	return max(0, unlisted) / samples
 }
 
 func changedFunctionsTable(r *report.Report) doc.Table {

@@ -122,7 +122,7 @@ func TestProfilesOfLargeValuesArePerMB(t *testing.T) {
 
 func TestProfileWarnings(t *testing.T) {
 	for want, change := range map[string]func(_, variant *results.Trial){
-		"only 100 of the 300 samples that a flame graph needs; use --profile-duration 36s": func(_, v *results.Trial) {
+		"only 100 samples, so small shares are mostly noise; use --profile-duration 36s": func(_, v *results.Trial) {
 			v.LeaderProfile.Samples = 100
 		},
 		"covers one process with all nodes": func(_, v *results.Trial) { v.LeaderProfile.Shared = true },
@@ -161,5 +161,6 @@ func TestSharesOfAProfileNeedSamples(t *testing.T) {
 		variant.LeaderProfile.Functions[0].Flat = 9
 	})
 	assert.Equal(t, []string{"Raft and its log", "4 µs", "40%", "–", "–"}, profiles.LayersTable(r).Rows[1][:5])
+	assert.Equal(t, []string{"remaining layers", "–", "0%", "4.1 µs", "10%", "–"}, profiles.LayersTable(r).Rows[2])
 	assert.Len(t, r.Summary.Profiles.Leaders[1].Flat, 1)
 }
