@@ -59,6 +59,7 @@ func Full(r *report.Report) doc.Document {
 	info := &r.Run.Experiment
 	return doc.Document{
 		Name:     info.Name + " · raftlab",
+		Parents:  Parents(r),
 		Preface:  []doc.Block{doc.Paragraph{Text: info.Name + " · " + formatHeader(r), Tone: doc.Soft}},
 		Title:    info.Question,
 		Sections: append(Sections(r), jointSections(r)...),
