@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"raftlab/bench/internal/command/overview"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/page"
@@ -20,11 +21,11 @@ import (
 	"raftlab/internal/humanize"
 )
 
-// maxDetailedRuns is the number of runs that the index summarizes. It only links to older ones,
+// maxDetailedRuns is the number of entries that the index summarizes. It only links to older ones,
 // because loading a run takes milliseconds.
 const maxDetailedRuns = 20
 
-// indexPage lists the runs in root that match a query, newest first.
+// indexPage lists the runs and overviews in root that match a query, newest first.
 func indexPage(root, query string) (doc.Document, error) {
 	dirs, err := rundir.List(root)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -32,17 +33,12 @@ func indexPage(root, query string) (doc.Document, error) {
 	}
 	var sections []doc.Section
 	var older []doc.Block
-	for _, dir := range slices.Backward(dirs) {
-		e := entry{name: filepath.Base(dir)}
-		if parent := filepath.Dir(dir); parent != filepath.Clean(root) {
-			e.overview = filepath.Base(parent)
-			e.name = e.overview + "/" + e.name
-		}
+	for _, e := range entries(root, dirs) {
 		if len(sections) == maxDetailedRuns {
 			older = append(older, doc.Paragraph{Text: e.name, Link: reportURL(e.name), LinkText: e.name})
 			continue
 		}
-		e.report, e.err = all.Load(dir)
+		e.load(filepath.Join(root, e.name))
 		if e.matches(query) {
 			sections = append(sections, e.section())
 		}
@@ -75,21 +71,57 @@ func reportURL(name string) string {
 	return "./runs/" + (&url.URL{Path: name}).EscapedPath() + "/" + page.HTMLFile
 }
 
-// entry is one run in the index. It has either a report or an error.
+// entry is a run or an overview in the index.
 type entry struct {
-	name     string // the slash-separated path below the root
-	overview string // the name of the overview that the run belongs to, if any
-	report   *report.Report
+	name  string   // of its directory
+	parts []string // the directories of an overview's runs, in the order of their start
+
+	// load sets the others.
+	overview *overview.Overview // nil for a run
+	reports  []*report.Report   // the run, or those of the overview that have results
 	err      error
 }
 
-// matches reports whether every word of the query occurs in the run's name, question, workload,
-// conclusions or failures, ignoring case.
+// entries turns the result of [rundir.List] into entries, newest first.
+func entries(root string, dirs []string) []*entry {
+	var list []*entry
+	overviews := map[string]*entry{}
+	for _, dir := range slices.Backward(dirs) {
+		parent := filepath.Dir(dir)
+		if parent == filepath.Clean(root) {
+			list = append(list, &entry{name: filepath.Base(dir)})
+			continue
+		}
+		e := overviews[parent]
+		if e == nil {
+			e = &entry{name: filepath.Base(parent)}
+			overviews[parent] = e
+			list = append(list, e)
+		}
+		e.parts = slices.Insert(e.parts, 0, filepath.Base(dir))
+	}
+	return list
+}
+
+func (e *entry) load(dir string) {
+	if e.parts == nil {
+		var r *report.Report
+		if r, e.err = all.Load(dir); e.err == nil {
+			e.reports = []*report.Report{r}
+		}
+	} else if e.overview, e.err = overview.Load(dir); e.err == nil {
+		e.reports = e.overview.Reports()
+	}
+}
+
+// matches reports whether every word of the query occurs in the entry's name, or in the question,
+// workload, conclusions or failures of one of its runs, ignoring case.
 func (e *entry) matches(query string) bool {
-	fields := []string{e.name}
-	if r := e.report; e.err != nil {
+	fields := append([]string{e.name}, e.parts...)
+	if e.err != nil {
 		fields = append(fields, e.err.Error())
-	} else {
+	}
+	for _, r := range e.reports {
 		fields = append(fields, workload(r), r.Run.Experiment.Name, r.Run.Experiment.Question)
 		for _, c := range r.Conclusions() {
 			fields = append(fields, c.String())
@@ -105,34 +137,70 @@ func (e *entry) matches(query string) bool {
 	return true
 }
 
-// section summarizes the run, and links to its report.
+// section summarizes the entry, and links to its report.
 func (e *entry) section() doc.Section {
-	if e.err != nil {
+	switch {
+	case e.err != nil:
 		note := doc.Note{Severity: doc.Alert, Label: "This run cannot be read.", Text: e.err.Error()}
-		return doc.Section{Title: e.name, Blocks: []doc.Block{note}}
+		return doc.Section{Title: e.name, Blocks: []doc.Block{note, e.partLinks()}}
+	case e.overview != nil:
+		return e.overviewSection()
 	}
-	run := e.report.Run
-	properties := []doc.Property{{Name: "run", Value: e.name}}
-	if e.overview != "" {
-		link := doc.Property{Name: "part of", Value: "an overview", Link: reportURL(e.overview)}
-		properties = append(properties, link)
-	}
-	properties = append(properties,
-		doc.Property{Name: "started", Value: phrase.Time(run.Started)},
-		doc.Property{Name: "trials", Value: fmt.Sprintf("%d of %d", run.TrialsCompleted, run.TrialsPlanned)},
-		doc.Property{Name: "commit", Value: report.ShortCommit(run.Environment)},
-	)
+	r := e.reports[0]
 	return doc.Section{
-		Title:    run.Experiment.Name,
-		Subtitle: workload(e.report),
+		Title:    r.Run.Experiment.Name,
+		Subtitle: workload(r),
 		Link:     reportURL(e.name),
 		Blocks: []doc.Block{
-			doc.Paragraph{Text: run.Experiment.Question},
-			page.SimulationBanner(e.report),
-			status(e.report),
-			doc.Properties{Layout: doc.Inline, Items: properties},
+			doc.Paragraph{Text: r.Run.Experiment.Question},
+			page.SimulationBanner(r),
+			status(r),
+			e.properties(),
 		},
 	}
+}
+
+func (e *entry) overviewSection() doc.Section {
+	section := doc.Section{Title: "overview", Blocks: []doc.Block{e.partLinks()}}
+	if len(e.reports) == 0 { // it has no report yet
+		section.Subtitle = e.name
+		return section
+	}
+	section.Link = reportURL(e.name)
+	for _, r := range e.reports {
+		if r.Progress != nil {
+			section.Blocks = append(section.Blocks, status(r))
+		}
+		section.Blocks = append(section.Blocks, page.Violations(r.Run))
+	}
+	section.Blocks = append(section.Blocks, e.properties())
+	return section
+}
+
+// partLinks leads to each run of an overview, including one that has no results yet.
+func (e *entry) partLinks() doc.Properties {
+	links := doc.Properties{Layout: doc.Inline}
+	for i, part := range e.parts {
+		link := doc.Property{Name: fmt.Sprintf("%d.", i+1), Value: part, Link: reportURL(e.name + "/" + part)}
+		links.Items = append(links.Items, link)
+	}
+	return links
+}
+
+// properties identifies an entry that has a report.
+func (e *entry) properties() doc.Properties {
+	var completed, planned int
+	for _, r := range e.reports {
+		completed += r.Run.TrialsCompleted
+		planned += r.Run.TrialsPlanned
+	}
+	first := e.reports[0].Run
+	return doc.Properties{Layout: doc.Inline, Items: []doc.Property{
+		{Name: "run", Value: e.name},
+		{Name: "started", Value: phrase.Time(first.Started)},
+		{Name: "trials", Value: fmt.Sprintf("%d of %d", completed, planned)},
+		{Name: "commit", Value: report.ShortCommit(first.Environment)},
+	}}
 }
 
 // status gives the progress of a run, or its conclusions once it has ended.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"path/filepath"
+	"slices"
 
 	"raftlab/bench/internal/command/overview"
 	"raftlab/bench/internal/report/doc"
@@ -20,9 +21,11 @@ const contentSecurityPolicy = "default-src 'none'; style-src 'unsafe-inline'; im
 // queryParameter holds the words to search for in the URL of the index.
 const queryParameter = "find"
 
+var errNotFound = errors.New("there is no such run")
+
 // NewHandler returns a handler that serves the runs in the directory root:
 //
-//	/?find=WORDS                   the runs that match all words, newest first
+//	/?find=WORDS                   the runs and overviews that match all words, newest first
 //	/runs/NAME/report.html         the report of a run or an overview, or the progress of a run
 //	/runs/NAME/PART/report.html    the same for one of the runs of an overview
 //
@@ -39,15 +42,15 @@ func NewHandler(root string) http.Handler {
 		servePage(w, page)
 	})
 	mux.HandleFunc("GET /runs/{run}/"+page.HTMLFile, func(w http.ResponseWriter, req *http.Request) {
-		serveReport(w, root, req.PathValue("run"))
+		serveReport(w, root, req.PathValue("run"), "../../")
 	})
 	mux.HandleFunc("GET /runs/{overview}/{run}/"+page.HTMLFile, func(w http.ResponseWriter, req *http.Request) {
 		name := req.PathValue("overview")
 		if !isPathElement(name) || !rundir.IsOverview(filepath.Join(root, name)) {
-			notFound(w)
+			http.Error(w, errNotFound.Error(), http.StatusNotFound)
 			return
 		}
-		serveReport(w, filepath.Join(root, name), req.PathValue("run"))
+		serveReport(w, filepath.Join(root, name), req.PathValue("run"), "../../../")
 	})
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		header := w.Header()
@@ -63,58 +66,59 @@ func isPathElement(name string) bool {
 	return name != "." && name != ".." && name == filepath.Base(name)
 }
 
-// serveReport serves the report of the run or the overview with the given name in parent.
-func serveReport(w http.ResponseWriter, parent, name string) {
+// serveReport serves the report of the run or the overview with the given name in parent. It adds a link to the
+// index, which a saved report lacks. A run in progress has a page that refreshes itself.
+func serveReport(w http.ResponseWriter, parent, name, indexURL string) {
+	var d doc.Document
+	var err error
 	switch dir := filepath.Join(parent, name); {
 	case !isPathElement(name):
-		notFound(w)
+		err = errNotFound
 	case rundir.IsOverview(dir):
-		serveOverview(w, dir)
+		d, err = overviewPage(dir)
 	case rundir.IsRun(dir):
-		serveRun(w, dir)
+		d, err = runPage(dir, w.Header())
 	default:
-		notFound(w)
-	}
-}
-
-// serveOverview serves the report of an overview, with the runs that have results so far.
-func serveOverview(w http.ResponseWriter, dir string) {
-	o, err := overview.Load(dir)
-	if err == nil && len(o.Reports()) == 0 {
-		err = errors.New("the overview has no results yet")
+		err = errNotFound
 	}
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusNotFound)
 		return
 	}
-	servePage(w, o.Page())
+	d.Parents = slices.Insert(d.Parents, 0, doc.Link{Text: "All runs", URL: indexURL})
+	servePage(w, d)
 }
 
-// serveRun serves the report of a run or, while it is in progress, a page that refreshes itself.
-func serveRun(w http.ResponseWriter, dir string) {
+// overviewPage returns the report of an overview, with the runs that have results so far.
+func overviewPage(dir string) (doc.Document, error) {
+	o, err := overview.Load(dir)
+	if err != nil {
+		return doc.Document{}, err
+	}
+	if len(o.Reports()) == 0 {
+		return doc.Document{}, errors.New("the overview has no results yet")
+	}
+	return o.Page(), nil
+}
+
+// runPage returns the report of a run or its progress, for which it sets the header Refresh.
+func runPage(dir string, header http.Header) (doc.Document, error) {
 	r, err := all.Load(dir)
 	if err != nil {
-		http.Error(w, err.Error(), http.StatusNotFound)
-		return
+		return doc.Document{}, err
 	}
 	if r.Progress == nil {
-		servePage(w, page.Full(r))
-		return
+		return page.Full(r), nil
 	}
-	w.Header().Set("Refresh", "2")
-	page := page.InProgress(r)
-	page.Preface = []doc.Block{doc.Paragraph{
-		Text: "All runs · " + r.Run.Experiment.Name, Tone: doc.Soft, Link: "../../", LinkText: "All runs",
-	}}
-	servePage(w, page)
+	header.Set("Refresh", "2")
+	d := page.InProgress(r)
+	d.Parents = page.Parents(r)
+	d.Preface = []doc.Block{doc.Paragraph{Text: r.Run.Experiment.Name, Tone: doc.Soft}}
+	return d, nil
 }
 
 // servePage writes a page. An error truncates it, since the status has been sent by then.
 func servePage(w http.ResponseWriter, page doc.Document) {
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	_ = page.WriteHTML(w)
-}
-
-func notFound(w http.ResponseWriter) {
-	http.Error(w, http.StatusText(http.StatusNotFound), http.StatusNotFound)
 }

@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -182,6 +183,7 @@ func TestRunInProgress(t *testing.T) {
 		w := serve(t, root, path)
 		assert.Contains(t, w.Body.String(), "31 to 40 of 90", path)
 		assert.Contains(t, w.Body.String(), "</html>", path)
+		assert.Equal(t, path == page, strings.Contains(w.Body.String(), `<a href="../../">All runs`), path)
 		assert.Equal(t, path == page, w.Header().Get("Refresh") != "", path)
 	}
 
@@ -209,6 +211,34 @@ func TestPathTraversal(t *testing.T) {
 		assert.Less(t, resp.StatusCode, http.StatusInternalServerError, path)
 		assert.NotContains(t, body, secret, path)
 		assert.NotContains(t, body, "root:", path)
+	}
+}
+
+// An overview is one entry of the index, and links lead down to each of its parts and back.
+func TestLinksLeadInBothDirections(t *testing.T) {
+	root := t.TempDir()
+	require.NoError(t, rundir.CreateOverview(filepath.Join(root, "all")))
+	runtest.Save(t, filepath.Join(root, "all", "throughput"), runtest.Quick())
+	runtest.Save(t, filepath.Join(root, "all", "chunk-size"), runtest.Chunking())
+	runtest.Save(t, filepath.Join(root, "single"), runtest.Quick())
+	assert.Equal(t, 2, strings.Count(serve(t, root, "/").Body.String(), "<h2>"))
+	assert.Equal(t, 1, strings.Count(serve(t, root, "/?find=chunking").Body.String(), "<h2>"), "a part matches")
+
+	const index, single, whole = "/", "/runs/single/report.html", "/runs/all/report.html"
+	const first, second = "/runs/all/throughput/report.html", "/runs/all/chunk-size/report.html"
+	href := regexp.MustCompile(`<a href="([^"#]+)`)
+	for from, want := range map[string][]string{
+		index:  {single, whole, first, second},
+		single: {index},
+		whole:  {index, first, second},
+		first:  {index, whole},
+	} {
+		var got []string
+		for _, match := range href.FindAllStringSubmatch(serve(t, root, from).Body.String(), -1) {
+			got = append(got, (&url.URL{Path: from}).ResolveReference(&url.URL{Path: match[1]}).Path)
+		}
+		slices.Sort(got)
+		assert.ElementsMatch(t, want, slices.Compact(got), from)
 	}
 }
 
