@@ -103,7 +103,7 @@ func TestDiagramFollowsARequestAmongOthers(t *testing.T) {
 		far + "op: rmw":                 `^client and RPC, or the get[^;]*; replication: append to node .; replication`,
 		far + "op: get, read: follower": `ReadIndex request.*heartbeat.*ReadIndex response`,
 
-		"clients: 16, value-size: 64KiB, link-bandwidth: 10MB/s": `^mostly replication: queued on the leader`,
+		"clients: 8, value-size: 1MiB, link-bandwidth: 100MB/s": `^mostly replication: queued on the leader`,
 
 		early:                         `fsync on node .; replication: acknowledgment$`,
 		early + ", log-retention: 1B": `fsync on node .; .*fsync on the leader$`,
