@@ -354,6 +354,8 @@ func TestDirectClientDoesNotRepeatAPutAfterAKill(t *testing.T) {
 		})
 		assert.ErrorIs(t, s.Direct.Put(t.Context(), nil, nil), host.ErrReset)
 		time.Sleep(time.Minute)
+		sc.mu.Lock() // nothing has waited for the killed node
+		defer sc.mu.Unlock()
 		assert.Equal(t, []int{1}, sc.requests)
 	})
 }
