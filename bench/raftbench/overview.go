@@ -177,8 +177,9 @@ func (f *runFlags) planOverview(cmd *cobra.Command) (parts []plannedPart, plan [
 			skipped = "for target=" + lost.Target + ", " + lost.Reason
 		case err != nil:
 			skipped = err.Error()
-		case part.Pointless != nil:
-			skipped = part.Pointless(p.runner.Matrix)
+		case x.experiment.BrokenAssumption() != "":
+			skipped = fmt.Sprintf(`it has its own conditions; to change %s, use "raftbench run %s"`,
+				x.experiment.BrokenAssumption(), part.Experiment)
 		}
 
 		plan = append(plan, rundir.OverviewPart{Dir: part.ID, Skipped: skipped})

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -59,7 +60,6 @@ measure: {warmup: 0s, duration: 200ms, repetitions: 1, profile-duration: 0s}`)
 	t.Cleanup(func() { overview.Parts = original })
 	for i := range overview.Parts {
 		overview.Parts[i].Experiment = file
-		overview.Parts[i].Pointless = nil
 	}
 	return file
 }
@@ -82,7 +82,7 @@ func TestOverviewPrintsEachPartOnceWhenItEnds(t *testing.T) {
 		cmd.SetArgs([]string{"--out", dir})
 		cmd.SetErr(io.Discard)
 		cmd.SetOut(writerFunc(func(text string) {
-			if strings.Contains(text, "Throughput and latency (in real time)") {
+			if strings.Contains(text, "\n1. ") {
 				tables++
 				assert.NoDirExists(try, filepath.Join(dir, overview.Parts[1].ID))
 			}
@@ -111,19 +111,18 @@ func TestOverviewSkipsPointlessParts(t *testing.T) {
 		"topology=in-process": "^$",
 
 		"link-delay=5ms":         "^mixed-sizes: it has its own conditions; to change link-delay, [^;]*;$",
-		"batching=none":          "^batching: batching=none leaves no strategies to compare;$",
-		"batch-count=1":          "^batching: batch-count=1 leaves nothing to batch;$",
-		"storage=memory":         "^append-size: [^;]*;$",
+		"batching=none":          "^batching: it has its own conditions; to change batching, [^;]*;$",
+		"storage=memory":         "^append-size: [^;]*;[^;]*;$",
 		"workload=ycsb-a":        "^batching: .*;append-size: .*;chunking: .* workload, .*;message-limit: ",
 		"clients=8":              "^append-size: .* clients, .*;chunking: .*;message-limit: .*;mixed-sizes: ",
-		"value-size=1KiB":        "^append-size: .*;chunking: .*;chunk-size: .* at least value-size=32KiB;mixed-sizes: ",
-		"chunk-size=64KiB":       "^message-limit: .*;chunk-size: chunk-size=64KiB leaves no sizes to compare;$",
+		"value-size=1KiB":        "^append-size: .*;chunking: .*;message-limit: .*;mixed-sizes: ",
+		"chunk-size=64KiB":       "^message-limit: .*;chunk-size: it has its own conditions; to change chunk-size, [^;]*;$",
 		"max-message-size=16KiB": "^chunking: .*;message-limit: .*;chunk-size: .*max-message-size",
 		"chunking=none":          "^chunking: .*;message-limit: .*;chunk-size: ",
-		"chunking=paced":         "^chunking: .*;mixed-sizes: chunking=paced leaves no strategies to compare;$",
-		"op=get":                 "^batching: .*;chunk-size: op=get replicates no values;mixed-sizes: ",
-		"rate=100":               "^batching: .*;chunk-size: rate=100 fixes the throughput",
-		"nodes=1":                "^append-size: .* followers.*;chunking: .*;message-limit: .*;chunk-size: nodes=1 ",
+		"chunking=paced":         "^chunking: .*;mixed-sizes: it has its own conditions; to change chunking, [^;]*;$",
+		"op=get":                 "^batching: .*;chunk-size: .* op, .*;mixed-sizes: ",
+		"rate=100":               "^batching: .*;chunk-size: .* rate, ",
+		"nodes=1":                "^append-size: .* followers.*;chunking: .*;message-limit: .*;chunk-size: ",
 	} {
 		_, plan, err := planOverviewWith(t, settings)
 		require.NoError(t, err, settings)
@@ -160,4 +159,28 @@ func TestRecordedTimesOfOverview(t *testing.T) {
 // The overview's page suggests this flag if a profile is too short for a flame graph.
 func TestOverviewTakesProfileDuration(t *testing.T) {
 	assert.NoError(t, newOverviewCommand(experiment.NewRegistry()).ParseFlags([]string{"--profile-duration", "16s"}))
+}
+
+// Everything that a part says about its variants comes from its file.
+func TestCopyOfAnExperimentReportsLikeItsPart(t *testing.T) {
+	testutil.SkipIfShort(t)
+	t.Chdir(t.TempDir())
+	original := overview.Parts
+	t.Cleanup(func() { overview.Parts = original })
+	overview.Parts = []overview.Part{{ID: "mixed-sizes", Experiment: "mixed-sizes-short"}}
+	code, part, stderr := raftbench(t.Context(), "overview", "--seed", "1")
+	require.Equal(t, exitDone, code, stderr)
+
+	_, source, _ := raftbench(t.Context(), "show", "mixed-sizes-short")
+	code, own, stderr := raftbench(t.Context(), "run", experimentFile(t, source), "--seed", "1")
+	require.Equal(t, exitDone, code, stderr)
+
+	figures := regexp.MustCompile(`[\d.]+|[▏▎▍▌▋▊▉█]+`) // goroutines are not scheduled alike in two simulations
+	for _, pattern := range []string{`(?s)=> .*?an fsync\.\n`, `(?m)^ +chunking +small-p99.*\n.*\n.*\n`} {
+		excerpt := func(text string) string {
+			return unwrap(figures.ReplaceAllString(regexp.MustCompile(pattern).FindString(text), "N"))
+		}
+		require.NotEmpty(t, excerpt(part), part)
+		assert.Equal(t, excerpt(part), excerpt(own))
+	}
 }

@@ -18,6 +18,7 @@ import (
 	"raftlab/bench/internal/command/view"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/page"
+	"raftlab/bench/internal/results/rundir"
 	"raftlab/bench/internal/study/all"
 	"raftlab/internal/testutil"
 )
@@ -132,7 +133,8 @@ func TestEveryOutputSaysThatItIsSimulated(t *testing.T) {
 	outputs["progress"] = progress.String()
 	for format, write := range overviewWriters {
 		var text strings.Builder
-		require.NoError(t, write(&overview.Overview{Runs: map[string]*report.Report{overview.BatchingID: r}}, &text))
+		o := &overview.Overview{Plan: []rundir.OverviewPart{{Dir: "x"}}, Runs: map[string]*report.Report{"x": r}}
+		require.NoError(t, write(o, &text))
 		outputs["overview "+format] = text.String()
 	}
 

@@ -34,6 +34,7 @@ func (a *Analyzer) Compare(metric string, level float64, baselineID string, ids 
 // the given confidence level.
 func (a *Analyzer) compareBy(metric string, level float64, baseline *Samples, ids []string) []answer.Comparison {
 	var comparisons []answer.Comparison
+	mayDrift := a.Run.Design.GroupOf(baseline.Variant.ID).MayDrift
 	var valid []*Samples // one entry per valid comparison
 	for _, id := range ids {
 		v := a.samples[id]
@@ -47,7 +48,7 @@ func (a *Analyzer) compareBy(metric string, level float64, baseline *Samples, id
 		if c.Problem == nil {
 			c.Warning = CheckComparable(metric, v, baseline)
 		}
-		if c.Warning != nil {
+		if c.Warning != nil && !mayDrift {
 			c.BestCase = a.boundLoss(c, stats.PerComparisonConfidence(level, len(ids)-1))
 		}
 		switch {
@@ -64,6 +65,9 @@ func (a *Analyzer) compareBy(metric string, level float64, baseline *Samples, id
 		if c := &comparisons[i]; c.IsValid() {
 			if c.Warning = a.checkControl(metric, a.samples[c.Variant], ratios[0]); c.Warning == nil {
 				c.Ratio = ratios[0]
+			}
+			if mayDrift {
+				c.Ratio = c.Ratio.WithoutInterval()
 			}
 			c.Verdict = c.Ratio.Verdict(results.Direction(metric))
 			ratios = ratios[1:]

@@ -71,7 +71,7 @@ func (e *Experiment) UseNamesOf(d *driver.Driver) {
 			rename(&fields[i].Key)
 		}
 	}
-	for _, axes := range e.Alternatives {
+	for _, axes := range append([][]Axis{e.assumed}, e.Alternatives...) {
 		for i := range axes {
 			rename(&axes[i].Key)
 		}

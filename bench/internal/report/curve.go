@@ -4,8 +4,6 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/analysis/answer"
-	"raftlab/bench/internal/report/phrase"
-	"raftlab/bench/internal/results/param"
 )
 
 // CurveOf returns the curve of a tuned setting on which all variants of a result lie, or nil.
@@ -18,15 +16,8 @@ func (r *Report) CurveOf(result *answer.Result) *answer.Curve {
 	return nil
 }
 
-// CurveTitle names a curve by its setting and conditions.
-func CurveTitle(r *Report, c *answer.Curve) string {
-	variants := r.Summary.VariantsOn(c)
-	settings := param.Select(c.Conditions, r.headingAxes(r.Run.Experiment.Axes, variants)...).Flags()
-	return phrase.Join(" with ", "By "+c.Setting, r.withKindOfTime(settings, variants))
-}
-
 // IsSideCurve reports whether a curve runs over a condition, such as the load, in a run that
-// compares something else. The terminal omits such a curve, and the page collapses it.
+// compares something else. The page collapses such a curve.
 func IsSideCurve(r *Report, c *answer.Curve) bool {
 	isUncovered := func(result answer.Result) bool {
 		covers := func(other answer.Curve) bool { return other.Covers(result.Variants()) }

@@ -65,7 +65,7 @@ func (r *Report) SharedLabel(variants ...*answer.VariantSummary) string {
 	first := &variants[0].Variant
 	var named []string
 	for _, axis := range r.unusualAxes(first, r.headingAxes(r.VaryingAxes(), variants)) {
-		implies := func(earlier string) bool { return r.changeTogether(earlier, axis) }
+		implies := func(earlier string) bool { return r.ChangeTogether(earlier, axis) }
 		if first.Params[axis] != "" && agreeOn(axis, variants[0], variants) && !slices.ContainsFunc(named, implies) {
 			named = append(named, axis)
 		}
@@ -115,9 +115,9 @@ func (r *Report) usualValue(axis string) string {
 	return ""
 }
 
-// changeTogether reports whether any two measured variants differ either in both axes or in
+// ChangeTogether reports whether any two measured variants differ either in both axes or in
 // neither.
-func (r *Report) changeTogether(a, b string) bool {
+func (r *Report) ChangeTogether(a, b string) bool {
 	variants := r.Run.MeasuredVariants()
 	for i, v := range variants {
 		for _, w := range variants[:i] {

@@ -42,6 +42,9 @@ type Group struct {
 	Control *Control `json:"control,omitempty"`
 	// Pairs are the comparisons that the experiment wants to have stated, whatever their outcome.
 	Pairs []Pair `json:"pairs,omitempty"`
+	// MayDrift reports that the variants come from separate runs, and depend on the speed of the machine. Their
+	// repetitions do not show how far that has changed in between, so their ratio has no confidence interval.
+	MayDrift bool `json:"-"`
 	// Goal says what the group is to find out.
 	Goal Goal `json:"goal"`
 }

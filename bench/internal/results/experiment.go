@@ -32,9 +32,15 @@ type ExperimentInfo struct {
 	// Interleaved reports that the clusters of a repetition were running at the same time, and that
 	// the load alternated between them.
 	Interleaved bool `json:"interleaved,omitempty"`
+	// IsMerged reports that the run only combines the trials of two others. Such a run is never recorded.
+	IsMerged bool `json:"-"`
 	// Metric is the key of the metric that the experiment names, or MetricAuto. Each [Goal] has the one that
 	// follows from it.
 	Metric string `json:"metric"`
+	// Columns has the keys of the metrics that the table of variants shows beside the usual ones.
+	Columns []string `json:"columns,omitempty"`
+	// Reasons explain the advice, if it turns out as they expect.
+	Reasons []Reason `json:"reasons,omitempty"`
 	// Repetitions is the number of times that each variant is measured.
 	Repetitions int `json:"repetitions"`
 	// Confidence is the confidence level of the comparisons in a regression gate, adjusted for
@@ -47,6 +53,14 @@ type ExperimentInfo struct {
 	DurationS float64 `json:"duration_s"`
 	// Measure holds the settings under "measure", such as warmup, as the study has planned them.
 	Measure map[string]string `json:"measure,omitempty"`
+}
+
+// Reason is a sentence of an experiment that explains some advice. Use and Avoid select variants by their settings,
+// and one of them may be empty.
+type Reason struct {
+	Use     map[string]string `json:"use,omitempty"`
+	Avoid   map[string]string `json:"avoid,omitempty"`
+	Because string            `json:"because"`
 }
 
 // Fixed returns the value at which the user or the experiment fixed a setting, or "".

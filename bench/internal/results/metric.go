@@ -142,6 +142,21 @@ func ParseMetric(name string) (key string, err error) {
 		name, strings.Join(valid, ", "))
 }
 
+// ParseColumn is like [ParseMetric], but accepts any metric, and not MetricAuto.
+func ParseColumn(name string) (key string, err error) {
+	var valid []string
+	for _, m := range Metrics {
+		if name == m.Name || name == m.FlagValue() || name == m.Key {
+			return m.Key, nil
+		}
+		if m.Operation() == AllOperations {
+			valid = append(valid, m.FlagValue())
+		}
+	}
+	return "", fmt.Errorf("column %q is not one of %s, or a metric of one operation type, such as put-p99",
+		name, strings.Join(valid, ", "))
+}
+
 // FlagValue returns the metric's name in a form that needs no quotes on a command line.
 func (m *Metric) FlagValue() string {
 	if !strings.Contains(m.Name, " ") {

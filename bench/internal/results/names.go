@@ -19,27 +19,19 @@ func (v *Variant) NewName(axes []string) string {
 // ControlSuffix follows the name of a variant in that of its A/A control.
 const ControlSuffix = " (A/A control)"
 
-// Key returns the values that the variant chooses for some axes.
-func (v *Variant) Key(axes ...string) param.Key {
-	key := param.Select(v.Params, axes...)
-	if key.Has(param.ElectionTicks.Name) {
-		return v.NoteElectionTimeout(key)
-	}
-	return key
-}
+// Key returns the values that the variant chooses for some axes, with their notes.
+func (v *Variant) Key(axes ...string) param.Key { return v.WithNotes(param.Select(v.Params, axes...)) }
 
-// NoteElectionTimeout returns a copy of a key of the variant that also states its election timeout, if it chooses
-// election-ticks. A number of ticks means little to a reader.
-func (v *Variant) NoteElectionTimeout(key param.Key) param.Key {
-	if len(key) == 0 || v.ElectionTimeout() == 0 || param.ElectionTicks.Of(v.Params) == 0 {
-		return key
-	}
+// WithNotes returns a copy of a key of the variant that has its Labels, and its election timeout in place of a label
+// for election-ticks. A number of ticks means little to a reader.
+func (v *Variant) WithNotes(key param.Key) param.Key {
 	noted := slices.Clone(key)
-	i := slices.IndexFunc(key, func(f param.Field) bool { return f.Name == param.ElectionTicks.Name })
-	if i < 0 {
-		i = len(key) - 1
+	for i, f := range key {
+		noted[i].Note = cmp.Or(v.Labels[f.Name], param.NewField(f.Name, f.Value).Note)
+		if f.Name == param.ElectionTicks.Name && v.ElectionTimeout() > 0 {
+			noted[i].Note = "election timeout " + humanize.Latency(v.ElectionTimeout())
+		}
 	}
-	noted[i].Note = "election timeout " + humanize.Latency(v.ElectionTimeout())
 	return noted
 }
 

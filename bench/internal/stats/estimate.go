@@ -95,6 +95,12 @@ func (e Estimate) WithCenter(center float64) Estimate {
 	return e
 }
 
+// WithoutInterval returns only the point estimate.
+func (e Estimate) WithoutInterval() Estimate {
+	e.Lo, e.Hi, e.Confidence = 0, 0, 0
+	return e
+}
+
 // Reciprocal returns the estimate of the inverse of a positive ratio.
 func (e Estimate) Reciprocal() Estimate {
 	if e.N > 0 {

@@ -125,13 +125,12 @@ func TestLimitIsReportedAtOnceUnlessItIsTheSubject(t *testing.T) {
 	}
 }
 
-func TestSingleRepetitionIsWarnedOfOnlyIfChosen(t *testing.T) {
-	r := newRunner(t, "chunking-short")
-	assert.False(t, r.Plan().Warnings.Has(warning.FewRepetitions))
+func TestSingleRepetitionIsWarnedOf(t *testing.T) {
+	assert.False(t, newRunner(t, "chunking-short").Plan().Warnings.Has(warning.FewRepetitions))
 
 	e, m := expandWith(t, "chunking-short")
-	require.NoError(t, e.SetMeasure("repetitions", strconv.Itoa(e.Measure.Repetitions)))
-	r = study.NewRunner(compare.Study{}, study.NewRun(e, m), e, m)
+	require.NoError(t, e.SetMeasure("repetitions", "1"))
+	r := study.NewRunner(compare.Study{}, study.NewRun(e, m), e, m)
 	assert.True(t, r.Plan().Warnings.Has(warning.FewRepetitions))
 }
 

@@ -65,6 +65,8 @@ func NewRun(e *experiment.Experiment, m *experiment.Matrix) *results.Run {
 			Evidence:      m.Evidence(),
 			OwnSources:    m.OwnSources(),
 			Metric:        e.Metric,
+			Columns:       e.Columns,
+			Reasons:       e.Reasons(),
 		},
 		Design:  m.Design,
 		Presets: m.Presets(),

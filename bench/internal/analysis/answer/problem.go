@@ -67,6 +67,8 @@ const (
 	ProblemSlowStarts ProblemKind = "slow-starts"
 	// ProblemNotComparable means that the comparison has a Warning.
 	ProblemNotComparable ProblemKind = "not-comparable"
+	// ProblemDrift means that the speed of the machine may have set the sides apart; see [results.Group.MayDrift].
+	ProblemDrift ProblemKind = "drift"
 	// ProblemTooFewRepetitions means that there are too few repetitions for a confidence interval.
 	ProblemTooFewRepetitions ProblemKind = "too-few-repetitions"
 )

@@ -168,7 +168,7 @@ func paths(o *Overview) []doc.Command {
 	if _, err := os.Stat(filepath.Join(dir, page.HTMLFile)); err == nil { // an overview that was killed has no page
 		paths = append(paths, doc.Command{Purpose: "Report", Line: printable.ShellQuote(filepath.Join(dir, page.HTMLFile))})
 	}
-	if r := o.Runs[ThroughputID]; r != nil && profiles.LeaderDir(r) != "" {
+	if r := o.Reports()[0]; profiles.LeaderDir(r) != "" {
 		profile := filepath.Join(profiles.LeaderDir(r), results.CPUProfileFile)
 		if below, err := filepath.Rel(o.Dir, profile); err == nil {
 			line := profiles.PprofViewer + " " + printable.ShellQuote(filepath.Join(dir, below))

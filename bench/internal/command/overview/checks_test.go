@@ -7,17 +7,15 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/request"
 	"raftlab/bench/internal/results/warning"
-	"raftlab/bench/internal/study/all"
 )
 
 // Noise in any number of parts gets one line. The page has the commands that repeat them with the user's settings.
 func TestNoiseGetsOneLine(t *testing.T) {
-	o := saveOverview(t, t.TempDir(), ThroughputID, BatchingID, ChunkingID, ChunkSizeID)
+	o := saveOverview(t, t.TempDir(), throughputID, batchingID, chunkingID, chunkSizeID)
 	for _, r := range o.Reports() {
 		r.Run.Request = request.Request{Program: "bin/raftbench", Experiment: r.Run.Experiment.Name}.
 			WithMeasure("repetitions", "12").WithSetting("tls", "on")
@@ -28,11 +26,10 @@ func TestNoiseGetsOneLine(t *testing.T) {
 
 	short := warning.ShortWindow.New()
 	short.Estimate.Center = 3
-	o.Runs[ThroughputID].Summary.Warnings.Add(warning.BusyMachine.New())
-	o.Runs[ChunkSizeID].Summary.Warnings.Add(warning.ControlInconclusive.New(), short)
-	o.Runs[ChunkingID].Summary.Warnings.Add(warning.BusyMachine.New()) // its table has no figures
-	const line = "! Noise may affect throughput and chunk-size; the report has the remedy\n"
-	assert.Equal(t, strings.Replace(quiet, "✓ Read-back", line+"✓ Read-back", 1), o.Digest().Text())
+	o.Runs[throughputID].Summary.Warnings.Add(warning.BusyMachine.New())
+	o.Runs[chunkSizeID].Summary.Warnings.Add(warning.ControlInconclusive.New(), short)
+	const line = "  !  Noise may affect throughput and chunk-size; the report has the remedy\n"
+	assert.Equal(t, strings.Replace(quiet, "  ✓  Read-back", line+"  ✓  Read-back", 1), o.Digest().Text())
 
 	page := renderPage(t, o)
 	assert.Contains(t, page, "the machine was busy")
@@ -45,12 +42,10 @@ func TestNoiseGetsOneLine(t *testing.T) {
 // The first table gives no advice, but its figures lead the page.
 func TestNoiseLineCoversTheFirstTable(t *testing.T) {
 	run := simulateThroughput(t, nil, func(map[string]string) float64 { return 10e3 })
-	lineOf := func(run *results.Run) doc.Note {
-		return noiseLine(&Overview{Runs: map[string]*report.Report{ThroughputID: all.NewReport(ThroughputID, run)}})
-	}
+	lineOf := func(run *results.Run) doc.Note { return noiseLine(overviewOf(throughputID, run)) }
 	assert.Empty(t, lineOf(run).Items)
 
 	noisy := lineOf(disturb(run, run.Design.Controls()[0].Variant, 1, 1.6))
 	require.Len(t, noisy.Items, 1)
-	assert.Contains(t, noisy.Items[0], ThroughputID)
+	assert.Contains(t, noisy.Items[0], throughputID)
 }

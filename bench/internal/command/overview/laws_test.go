@@ -20,11 +20,14 @@ import (
 	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/lab"
 	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/diff"
+	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/export"
 	"raftlab/bench/internal/report/findings"
 	"raftlab/bench/internal/report/page"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/report/plot"
+	"raftlab/bench/internal/report/tables"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/param"
 	"raftlab/bench/internal/results/recording"
@@ -32,7 +35,6 @@ import (
 	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/study/compare"
 	"raftlab/bench/internal/testsupport/labtest"
-	"raftlab/internal/humanize"
 	"raftlab/internal/testutil"
 	"raftlab/internal/xslices"
 )
@@ -49,11 +51,12 @@ func TestOutputsHaveOneAnswer(t *testing.T) {
 		{name: "a mix", source: "fixed: {large-value-size: 64KiB, rate: 500}\nvary: {conns: [1, 2, 3]}" + measure},
 		{name: "guarantees", source: "vary: {nodes: [3, 5, 7]}" + measure},
 		{name: "descriptive", source: "vary: {conns: [1, 2, 3]}\ndescriptive: true\npairs: [{conns: [2, 3]}]" + measure},
-		{name: "batching", source: "batching-short", part: BatchingID},
-		{name: "appends", source: "append-size-short", part: AppendSizeID},
-		{name: "limits", source: "message-limit-short", part: MessageLimitID},
-		{name: "chunk sizes", source: "chunk-size-short", part: ChunkSizeID},
-		{name: "mixed sizes", source: "mixed-sizes-short", part: MixedSizesID},
+		{name: "batching", source: "batching-short", part: batchingID},
+		{name: "appends", source: "append-size-short", part: appendSizeID},
+		{name: "chunking", source: "chunking-short", part: chunkingID},
+		{name: "limits", source: "message-limit-short", part: messageLimitID},
+		{name: "chunk sizes", source: "chunk-size-short", part: chunkSizeID},
+		{name: "mixed sizes", source: "mixed-sizes-short", part: mixedSizesID},
 	}
 	seeds := testutil.SeedsFrom(0, 24)
 	if testing.Short() {
@@ -72,6 +75,9 @@ func TestOutputsHaveOneAnswer(t *testing.T) {
 				o.checkDiagramAndProfiles(t)
 				if e.part != "" {
 					o.checkOverview(t, e.part)
+				}
+				if e.name == "two loads" || e.name == "a mix" {
+					checkCompare(t, o.report, readOutputs(t, recordRandomRun(t, e.source, seed+1)).report)
 				}
 			})
 		})
@@ -156,6 +162,11 @@ func readOutputs(t *testing.T, dir string) *outputs {
 	t.Helper()
 	r, err := all.Load(dir)
 	require.NoError(t, err)
+	return outputsOf(t, r)
+}
+
+func outputsOf(t *testing.T, r *report.Report) *outputs {
+	t.Helper()
 	var encoded, document strings.Builder
 	require.NoError(t, export.WriteJSON(&encoded, []*report.Report{r}))
 	require.NoError(t, page.Full(r).WriteHTML(&document))
@@ -231,8 +242,8 @@ func (o *outputs) checkAnswer(t *testing.T) {
 
 var (
 	useClause   = regexp.MustCompile(`(?:^|loads: )(?:Use|Keep) ([^;.:]+)`)
-	avoidClause = regexp.MustCompile(`(?:; a|A)void ([^;.(]*[^;.( ])`)
-	separator   = regexp.MustCompile(`, | or `)
+	avoidClause = regexp.MustCompile(`^(?:Over \d+ loads: )?Avoid ([^;.(]*[^;.( ])`)
+	separator   = regexp.MustCompile(`, | and `)
 )
 
 // isNamed reports whether a name in a sentence can stand for a variant. It may lack settings and their names.
@@ -256,24 +267,56 @@ func (o *outputs) checkConclusions(t *testing.T) {
 			assert.Contains(t, o.terminal, text)
 		}
 
-		good := result.With(answer.Use)
-		require.Equal(t, len(good) > 0, useClause.MatchString(text), text)
-		require.Equal(t, result.Kind == answer.AvoidLosers, avoidClause.MatchString(text), text)
-		named := 0
+		o.checkFigures(t, &result)
+
+		choice := o.choiceOf(&result)
+		require.Equal(t, choice != "", useClause.MatchString(text), text)
+		require.Equal(t, choice == "" && result.Kind == answer.AvoidLosers, avoidClause.MatchString(text), text)
 		if match := useClause.FindStringSubmatch(text); match != nil {
-			for _, name := range separator.Split(match[1], -1) {
-				assert.True(t, o.isNamed(good[named].Variant, name), "%s in %q", name, text)
-				named++
-			}
+			assert.True(t, o.isNamed(choice, match[1]), "%s in %q", match[1], text)
 		}
 		if match := avoidClause.FindStringSubmatch(text); match != nil {
-			isLoser := func(row answer.Row) bool { return o.isNamed(row.Variant, match[1]) }
+			isLoser := func(row answer.Row) bool { return o.isNamed(row.Variant, separator.Split(match[1], -1)[0]) }
 			assert.True(t, slices.ContainsFunc(result.With(answer.Avoid), isLoser), text)
 		}
-		if pair := result.Pair; pair != nil && pair.Matters() && (named == len(good) || result.IsPaired(result.Best)) {
-			assert.True(t, quotes(text, pair) || quotes(text, new(pair.Inverse(""))), "%q lacks %+v", text, pair.Ratio)
+		if pair := result.Pair; pair != nil && pair.Matters() && (choice == "" || result.IsPaired(choice)) {
+			assert.True(t, quotes(text, pair), "%q lacks %+v", text, pair.Ratio)
 		}
 	}
+}
+
+// choiceOf returns the variant that a conclusion must name: the default unless something beats it, or else the best.
+func (o *outputs) choiceOf(result *statedResult) string {
+	baseline := result.Row(result.Baseline)
+	isUnbeatenDefault := baseline.Reason == answer.ReasonImprecise && o.report.Run.Variant(result.Baseline).Baseline
+	switch {
+	case baseline.Advice == answer.Use, isUnbeatenDefault && result.Kind == answer.AvoidLosers:
+		return result.Baseline
+	case len(result.With(answer.Use)) > 0:
+		return result.Best
+	}
+	return ""
+}
+
+// quotedChange matches the size of a change in a sentence, with its direction.
+var quotedChange = regexp.MustCompile(`(lower or |may be up to )?([\d.]+[%x]) (lower|higher|as high|the )`)
+
+// checkFigures checks that the table has each change that a conclusion quotes, with the same sign.
+func (o *outputs) checkFigures(t *testing.T, result *statedResult) {
+	t.Helper()
+	signs := map[string]string{"lower": "-", "higher": "+"}
+	for _, match := range quotedChange.FindAllStringSubmatch(result.Conclusion, -1) {
+		if isInterval := match[1] != ""; !isInterval && match[2] != "0%" {
+			assert.Contains(t, fmt.Sprint(rowsOf(tables.Variants(o.report))), signs[match[3]]+match[2], result.Conclusion)
+		}
+	}
+}
+
+func rowsOf(all []doc.Table) (rows [][]string) {
+	for _, table := range all {
+		rows = append(rows, table.Rows...)
+	}
+	return rows
 }
 
 // overallRow returns the row of the combined result for a variant of any of its loads.
@@ -293,39 +336,69 @@ func quotes(text string, c *answer.Comparison) bool {
 		func(figure string) bool { return strings.Contains(text, figure) })
 }
 
-// figureOf returns what a table must say of a comparison that has evidence.
-func (*outputs) figureOf(c *answer.Comparison) string {
+// rowPattern matches what the row of a variant must say of a comparison that has an interval.
+func rowPattern(result *answer.Result, c *answer.Comparison) string {
+	figure := phrase.Join(" ", "inconclusive", phrase.DeltaBounds(c.Ratio))
 	if c.Significant() {
-		return phrase.Delta(c.Ratio)
+		figure = phrase.Join(" ", phrase.Delta(c.Ratio), phrase.DeltaBounds(c.Ratio))
+	} else if c.Ratio.Equivalent() {
+		figure = phrase.Equivalence(c.Ratio)
 	}
-	if c.Ratio.Equivalent() {
-		return "equivalent"
-	}
-	return "inconclusive"
+	advice := map[answer.Advice]string{answer.Use: ".* (use|as good)", answer.Avoid: ".* avoid"}
+	return regexp.QuoteMeta(figure) + advice[result.Row(c.Variant).Advice]
 }
 
 // checkTables checks the change and the advice in each row, in the terminal and on the page.
 func (o *outputs) checkTables(t *testing.T) {
 	t.Helper()
-	good := 0
+	lines := regexp.MustCompile(` +`).ReplaceAllString(page.Digest(o.report).Text(), " ")
+	choices := 0
 	for _, result := range o.results {
-		good += len(result.With(answer.Use))
+		if o.choiceOf(&result) != "" {
+			choices++
+		}
 		for _, c := range result.Comparisons() {
 			if !c.Ratio.HasInterval() {
 				continue
 			}
-			cell := phrase.Join(" ", o.figureOf(&c), phrase.DeltaBounds(c.Ratio))
-			if advice := result.Row(c.Variant).Advice; advice == answer.Use || advice == answer.Avoid {
-				cell += " " + string(advice)
-			}
-			assert.Contains(t, o.terminal, cell, c.Variant)
+			assert.Regexp(t, rowPattern(&result.Result, &c), lines, c.Variant)
 			_, row, _ := strings.Cut(o.page, `id="`+c.Variant+`"`)
 			row, _, _ = strings.Cut(row, "</tr>")
 			row = unwrapped(html.UnescapeString(markup.ReplaceAllString(row, " ")))
-			assert.Contains(t, strings.Replace(row, " advice ", " ", 1), cell, c.Variant) // a phone labels each cell
+			assert.Regexp(t, rowPattern(&result.Result, &c), row, c.Variant)
 		}
 	}
-	assert.Equal(t, good, strings.Count(o.page, `<tr class="best"`))
+	assert.Equal(t, choices, strings.Count(o.page, `<tr class="is-better"`), "no other row says to use it")
+}
+
+// checkCompare checks the outputs of compare, without and with a limit, for two runs that did not depend on the machine.
+func checkCompare(t *testing.T, a, b *report.Report) {
+	t.Helper()
+	c, err := diff.Match(diff.Side{Dir: a.Dir, Reports: []*report.Report{a}}, diff.Side{Dir: b.Dir, Reports: []*report.Report{b}})
+	require.NoError(t, err)
+	merged := func(limit float64) *report.Report {
+		run := c.Merge(limit)
+		for i := range run.Design.Groups {
+			run.Design.Groups[i].MayDrift = false
+		}
+		return all.NewReport("", run)
+	}
+	o := outputsOf(t, merged(0))
+	o.checkAnswer(t)
+	o.checkConclusions(t)
+	o.checkTables(t)
+	o.checkCSV(t)
+
+	gate := outputsOf(t, merged(0.1))
+	gate.checkTables(t)
+	verdict := findings.GateVerdict(gate.report.Answer.Gate)
+	assert.Contains(t, gate.terminal, verdict)
+	assert.Contains(t, gate.text, verdict)
+	for _, row := range gate.report.Answer.Gate.Rows {
+		if row.Variant != "" && row.Ratio.HasInterval() && row.Metric == results.MetricThroughput {
+			assert.InEpsilon(t, o.report.ComparisonOf(row.Variant).Ratio.Center, row.Ratio.Center, 1e-9)
+		}
+	}
 }
 
 // checkCSV checks the baseline, the verdict, the advice and the pair of each variant.
@@ -397,84 +470,50 @@ func (o *outputs) checkDiagramAndProfiles(t *testing.T) {
 	}
 }
 
-// ownWords holds the advice that parts give in their own words, and what that claims about a variant.
-var ownWords = map[string]func(*results.Variant, answer.Advice) bool{
-	"keep the appends pipelined": func(v *results.Variant, advice answer.Advice) bool {
-		return !v.Baseline || advice == answer.Use
-	},
-	"Send the chunks on a stream": func(v *results.Variant, advice answer.Advice) bool {
-		isUnary := v.Config["peer-transport"] == "unary"
-		return advice == answer.Failed || (advice == answer.Avoid) == isUnary && (!v.Baseline || advice == answer.Use)
-	},
-	"use chunking=paced with": func(v *results.Variant, advice answer.Advice) bool {
-		return (advice == answer.Use) == (v.Config["chunking"] == "paced")
-	},
-}
-
-// checkOverview checks the advice of a part, and its line in the summary.
+// checkOverview checks that a part has the conclusions and the tables of its run, and that the summary agrees.
 func (o *outputs) checkOverview(t *testing.T, id string) {
 	t.Helper()
-	part := Parts[slices.IndexFunc(Parts, func(p Part) bool { return p.ID == id })]
-	overview := &Overview{Runs: map[string]*report.Report{id: o.report}}
-	text := unwrapped(overview.Digest().Text())
-	page := html.UnescapeString(renderPage(t, overview))
+	overview := overviewOfReport(id, o.report)
+	part, own := overview.Progress().Text(), page.Digest(o.report).Text()
+	for _, table := range tables.Variants(o.report) {
+		printed := doc.Document{Intro: []doc.Block{table}}.Text()
+		assert.Contains(t, part, printed)
+		assert.Contains(t, own, printed)
+	}
+	text := unwrapped(html.UnescapeString(markup.ReplaceAllString(renderPage(t, overview), " ")))
 	for _, result := range o.results {
-		want, _, _ := strings.Cut(result.Conclusion, ". ")
-		for words, holdsFor := range ownWords {
-			if !strings.Contains(text, words) {
-				continue
-			}
-			want = words
-			for _, row := range result.Rows {
-				assert.True(t, holdsFor(o.report.Run.Variant(row.Variant), row.Advice), "%q: %s", words, result.Conclusion)
-			}
-		}
-		if result.Measured > 1 {
-			assert.Contains(t, text, want)
-			assert.Contains(t, page, want)
+		if result.Kind != answer.SingleVariant {
+			assert.Contains(t, unwrapped(part), result.Conclusion)
+			assert.Contains(t, text, result.Conclusion)
 		}
 	}
 
-	line := overview.summarize(part)
-	assert.Contains(t, text, line)
+	rows := overview.Summary("").Rows
 	if len(o.report.Findings.Failures) > 0 {
-		assert.Contains(t, line, "No advice")
+		assert.Contains(t, rows[0][0], "no advice")
 		return
 	}
-	result := o.report.Answer.Combined
-	assert.Equal(t, results.SimulationOf(o.report.Run).IsTotal(), strings.HasSuffix(line, " (simulated)."), line)
-	switch {
-	case part.summary(o.report) == "":
-		assert.Contains(t, line, strings.TrimSuffix(findings.Conclude(o.report, result), "."))
-	case id == BatchingID:
-		assert.Equal(t, result.Kind == answer.KeepBaseline, strings.Contains(line, "limit, keep "), line)
-		for _, row := range result.With(answer.Avoid) {
-			if c := row.Comparison; o.report.Run.Variant(row.Variant).Has(param.BatchingNone) && c.ClearLoss() == c {
-				assert.Contains(t, strings.ToLower(line), "without batching, throughput falls by "+phrase.Magnitude(c))
-			}
+	assert.Equal(t, results.SimulationOf(o.report.Run).IsTotal(), strings.HasSuffix(rows[0][0], "simulated"))
+	result := statedResult{Result: *o.report.Answer.Combined}
+	chosen := o.report.Run.Variant(o.choiceOf(&result))
+	if result.Kind == answer.Inconclusive {
+		chosen = o.report.Run.Variant(result.Baseline)
+	}
+	table := fmt.Sprint(rowsOf(tables.Variants(o.report)))
+	for _, row := range rows[1:] {
+		name, choice, cost := row[0], row[1], row[2]
+		assert.Contains(t, text, cost)
+		assert.Equal(t, chosen.ID == "", choice == doc.Missing, row)
+		assert.Contains(t, choice, chosen.Key(name).Values())
+		for _, change := range regexp.MustCompile(`[+-][\d.]+%|[\d.]+x`).FindAllString(cost, -1) {
+			assert.Contains(t, table, change, cost)
 		}
-	case id == ChunkSizeID:
-		kept, rejected, _ := strings.Cut(line, "; avoid")
-		for _, row := range result.Rows {
-			size := " " + o.report.Run.Variant(row.Variant).ValueOf("chunk-size")
-			assert.Equal(t, row.Advice != answer.Avoid, strings.Contains(kept, size), line)
-			assert.Equal(t, row.Advice == answer.Avoid, strings.Contains(rejected, size), line)
-		}
-	default:
-		assert.False(t, result.Kind == answer.Inconclusive || result.Kind == answer.AvoidLosers, line)
-		for _, pair := range result.Declared {
-			if pair.Matters() {
-				assert.Contains(t, line, " "+strings.TrimPrefix(humanize.Delta(pair.Ratio.Center), "-"))
+		o.checkFigures(t, &statedResult{Conclusion: cost})
+		if len(rows) == 2 && chosen.ID == result.Baseline { // the only setting has all losers, and no others
+			for _, loser := range result.With(answer.Avoid) {
+				value := o.report.Run.Variant(loser.Variant).ValueOf(name)
+				assert.Regexp(t, `\b`+value+`\b[^:;]*: [^;]*(throughput|latency|worse)`, cost)
 			}
 		}
 	}
-}
-
-func TestDiagramsNameTheVariantsAsTheTablesDo(t *testing.T) {
-	r, err := all.Load(recordRandomRun(t, "append-size-short", 0))
-	require.NoError(t, err)
-	page := renderPage(t, &Overview{Runs: map[string]*report.Report{AppendSizeID: r}})
-	_, diagram, _ := strings.Cut(page, "A typical put")
-	assert.Regexp(t, `(pipelined|one at a time), \d+ entr`, diagram)
-	assert.NotRegexp(t, `append-size=\d`, diagram)
 }

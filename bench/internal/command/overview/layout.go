@@ -1,8 +1,6 @@
 package overview
 
 import (
-	"cmp"
-	"maps"
 	"path/filepath"
 	"time"
 
@@ -11,7 +9,6 @@ import (
 	"raftlab/bench/internal/report/page"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/report/profiles"
-	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/param"
 	"raftlab/internal/humanize"
 )
@@ -20,13 +17,11 @@ import (
 // format.
 func (o *Overview) Sections() []doc.Section {
 	list := []doc.Section{resultSection(o)}
-	for part, r := range o.measuredParts() {
-		list = append(list, part.sections(r)...)
+	for i, r := range o.measuredParts() {
+		list = append(list, o.section(i, r))
 	}
-	for _, id := range []string{ThroughputID, ChunkSizeID} { // small and large values
-		if r := o.Runs[id]; r != nil {
-			list = append(list, profileSections(r)...)
-		}
+	for _, r := range o.Reports() {
+		list = append(list, profileSection(r))
 	}
 	return list
 }
@@ -34,7 +29,7 @@ func (o *Overview) Sections() []doc.Section {
 // Page returns the overview as a document for [doc.Document.WriteHTML]. It links to the page of
 // each run.
 func (o *Overview) Page() doc.Document {
-	preface := phrase.Join(" · ", append(header(o.Reports()[0]), duration(o.Reports()))...)
+	preface := phrase.Join(" · ", header(o.Reports()[0]), duration(o.Reports()))
 	return doc.Document{
 		Name:     "Overview · raftlab",
 		Preface:  []doc.Block{doc.Paragraph{Text: preface, Tone: doc.Soft}},
@@ -54,12 +49,10 @@ func (o *Overview) Digest() doc.Document {
 // Progress returns the parts that have a run so far, each with its warnings. A further run only
 // appends to its text, so it can be printed piece by piece.
 func (o *Overview) Progress() doc.Document {
-	lines := doc.Paragraphs(header(o.Reports()[0])...)
-	d := doc.Document{Preface: lines[:1], Intro: lines[1:], Compact: true} // a preface is never wrapped
+	d := doc.Document{Preface: doc.Paragraphs(header(o.Reports()[0]))}
 	shown := map[string]bool{}
-	for part, r := range o.measuredParts() {
-		d.Sections = append(d.Sections, part.sections(r)...)
-		d.Sections = append(d.Sections, partChecks(r, shown))
+	for i, r := range o.measuredParts() {
+		d.Sections = append(d.Sections, o.section(i, r), partChecks(r, shown))
 	}
 	return d
 }
@@ -77,62 +70,21 @@ func resultSection(o *Overview) doc.Section {
 	return doc.Section{ID: page.ResultID, Title: "Results", HideTitle: true, Detail: doc.Full, Blocks: blocks}
 }
 
-// detailsLink links to the page of one run.
-func detailsLink(r *report.Report) doc.Paragraph {
-	const subject = "This part's own report"
-	return doc.Paragraph{
-		Text:     subject + " has more charts and the details of every variant.",
-		Tone:     doc.Soft,
-		Link:     filepath.Base(r.Dir) + "/" + page.HTMLFile,
-		LinkText: subject,
+// profileSection returns the section of a run on its profiles, with the profiled variant in the title.
+func profileSection(r *report.Report) doc.Section {
+	s := profiles.Section(r)
+	s.ID = filepath.Base(r.Dir) + "-" + s.ID
+	if profiles.LeaderDir(r) != "" {
+		profiled := r.Run.Variant(r.Summary.Profiles.Leaders[0].Variant)
+		s.Title += " with " + param.ValueSize.In(profiled.Config).Label()
 	}
+	return s
 }
 
-// profileSections returns the section of a run on its profiles, with its values in the title.
-func profileSections(r *report.Report) []doc.Section {
-	selected := doc.Select(page.Sections(r), profiles.SectionID)
-	for i := range selected {
-		selected[i].ID = filepath.Base(r.Dir) + "-" + profiles.SectionID
-		if profiles.LeaderDir(r) != "" {
-			profiled := r.Run.Variant(r.Summary.Profiles.Leaders[0].Variant)
-			selected[i].Title += " with " + param.ValueSize.In(profiled.Config).Label()
-		}
-	}
-	return selected
-}
-
-// header has a line that names the build, the cluster and the machine of the first run, and others with
-// any presets and settings that the user gave to all runs. A simulation also names its hardware.
-func header(first *report.Report) []string {
-	run := first.Run
-	setup := ""
-	if variants := run.MeasuredVariants(); len(variants) > 0 {
-		config := variants[0].Config
-		setup = param.Nodes.In(config).Label()
-		if !variants[0].IsSimulated() { // the hardware says so
-			setup = phrase.Join(", ", setup, param.Topology.Of(config))
-		}
-	}
-	hardware := cmp.Or(results.SimulationOf(run).Note(), humanize.Plural(run.Environment.Cores, "core"))
-	lines := []string{phrase.Join(" · ", report.FormatBuild(run.Environment), setup, hardware)}
-	explicit := map[string]string{}
-	maps.Copy(explicit, run.Experiment.Explicit)
-	for _, p := range run.Presets {
-		lines = append(lines, "Preset "+p.Title())
-		for _, skipped := range p.Skipped { // other parts may use them, and each part names what it skips
-			maps.Copy(explicit, skipped.Params)
-		}
-	}
-	if len(explicit) > 0 {
-		lines = append(lines, "All parts with "+param.Sorted(explicit).Flags())
-	}
-	if defaults := phrase.Join(" · ", report.SimulatedCores(first), report.DefaultDisk(first)); defaults != "" {
-		lines = append(lines, defaults)
-	}
-	if note := run.SetupNote(); note != "" {
-		lines = append(lines, note)
-	}
-	return lines
+// header names the build and the machine of the first run. Each part has its own conditions.
+func header(first *report.Report) string {
+	env := first.Run.Environment
+	return report.FormatBuild(env) + " · " + humanize.Plural(env.Cores, "core")
 }
 
 // duration returns the time that some consecutive runs took, or "" if the last one has not ended.

@@ -20,21 +20,17 @@ var noiseWarnings = []warning.Kind{
 
 func isNoise(w warning.Warning) bool { return slices.Contains(noiseWarnings, w.Kind) }
 
-// isNoisy reports whether noise may have changed the figures of the part's run, or has left it without advice.
-func (p Part) isNoisy(r *report.Report) bool {
-	if p.hasOnlyOutcomes {
-		return false
-	}
-	givesAdvice := p.present != nil
-	return givesAdvice && isTooImprecise(r) || slices.ContainsFunc(r.Summary.Warnings, isNoise)
+// isNoisy reports whether noise may have changed the figures of a run, or has left it without advice.
+func isNoisy(r *report.Report) bool {
+	return isTooImprecise(r) || slices.ContainsFunc(r.Summary.Warnings, isNoise)
 }
 
 // noiseLine names the noisy parts in the terminal. It is empty if there are none.
 func noiseLine(o *Overview) doc.Note {
 	var ids []string
-	for part, r := range o.measuredParts() {
-		if part.isNoisy(r) {
-			ids = append(ids, part.ID)
+	for i, r := range o.measuredParts() {
+		if isNoisy(r) {
+			ids = append(ids, o.Plan[i].Dir)
 		}
 	}
 	if len(ids) == 0 {
@@ -47,9 +43,9 @@ func noiseLine(o *Overview) doc.Note {
 // noiseRemedies has the command that repeats each noisy part, for the page.
 func noiseRemedies(o *Overview) doc.Commands {
 	remedies := doc.Commands{Title: "Noise may affect these parts. To measure them again:"}
-	for part, r := range o.measuredParts() {
-		if part.isNoisy(r) {
-			command := doc.Command{Purpose: part.title, Line: page.RemeasureCommand(r, r.Summary.Warnings)}
+	for i, r := range o.measuredParts() {
+		if isNoisy(r) {
+			command := doc.Command{Purpose: o.Plan[i].Dir, Line: page.RemeasureCommand(r, r.Summary.Warnings)}
 			remedies.Items = append(remedies.Items, command)
 		}
 	}

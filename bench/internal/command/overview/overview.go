@@ -1,12 +1,13 @@
 // Package overview reports on the runs of `make bench` together.
 //
-// Its page has a section for each run, which links to the run's own report for the details. Its tables are
-// terser than those of the runs, because all of them are printed together.
+// Each run has a section with the conclusions and the tables of its own report, and a summary says what to choose.
+// Nothing here is particular to one experiment: its labels and its reasons are in its YAML.
 package overview
 
 import (
 	"cmp"
 	"iter"
+	"os"
 	"path/filepath"
 
 	"raftlab/bench/internal/report"
@@ -29,9 +30,13 @@ type Overview struct {
 // Load reads and analyzes the runs of the overview in dir, which may be incomplete. It returns the
 // first error of [all.Load].
 func Load(dir string) (*Overview, error) {
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return nil, err
+	}
 	runs := map[string]*report.Report{}
-	for _, part := range Parts {
-		path := filepath.Join(dir, part.ID)
+	for _, entry := range entries {
+		path := filepath.Join(dir, entry.Name())
 		if !rundir.IsRun(path) {
 			continue
 		}
@@ -40,7 +45,7 @@ func Load(dir string) (*Overview, error) {
 			return nil, err
 		}
 		if r.Run.TrialsCompleted > 0 {
-			runs[part.ID] = r
+			runs[entry.Name()] = r
 		}
 	}
 
@@ -61,11 +66,11 @@ func (o *Overview) Reports() []*report.Report {
 	return reports
 }
 
-// measuredParts yields the parts that have a run, in order.
-func (o *Overview) measuredParts() iter.Seq2[Part, *report.Report] {
-	return func(yield func(Part, *report.Report) bool) {
-		for _, part := range Parts {
-			if r := o.Runs[part.ID]; r != nil && !yield(part, r) {
+// measuredParts yields the runs in order, each with the index of its part in the plan.
+func (o *Overview) measuredParts() iter.Seq2[int, *report.Report] {
+	return func(yield func(int, *report.Report) bool) {
+		for i, part := range o.Plan {
+			if r := o.Runs[part.Dir]; r != nil && !yield(i, r) {
 				return
 			}
 		}

@@ -6,7 +6,6 @@ import (
 	"html"
 	"math"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -30,13 +29,27 @@ import (
 	"raftlab/bench/internal/results/recording"
 	"raftlab/bench/internal/results/rundir"
 	"raftlab/bench/internal/results/warning"
-	"raftlab/bench/internal/stats"
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/testsupport/golden"
+	"raftlab/bench/internal/testsupport/reporttest"
 	"raftlab/bench/internal/testsupport/runtest"
 	"raftlab/bench/internal/testsupport/texttest"
 )
+
+// The IDs of the parts.
+const (
+	throughputID   = "throughput"
+	batchingID     = "batching"
+	appendSizeID   = "append-size"
+	messageLimitID = "message-limit"
+	chunkingID     = "chunking"
+	chunkSizeID    = "chunk-size"
+	mixedSizesID   = "mixed-sizes"
+)
+
+// busiestID is the variant of the experiment throughput that has its profile.
+const busiestID = "v03"
 
 // simulateBuiltIn returns a run with the variants of a built-in experiment, so that the overview is
 // tested with the rows that it really has. opsPerS gives the true throughput of each variant.
@@ -59,6 +72,8 @@ func simulateBuiltIn(
 		Explicit:    set,
 		BuiltIn:     study.NewRun(e, m).Experiment.BuiltIn,
 		Metric:      e.Metric,
+		Columns:     e.Columns,
+		Reasons:     e.Reasons(),
 		Repetitions: 12,
 		DurationS:   1,
 	})
@@ -101,7 +116,7 @@ func simulateMixedSizes(t *testing.T) *results.Run {
 }
 
 func TestPageShowsTheMessagesOfThreeParts(t *testing.T) {
-	o := saveOverview(t, t.TempDir(), BatchingID, AppendSizeID, MessageLimitID, MixedSizesID)
+	o := saveOverview(t, t.TempDir(), batchingID, appendSizeID, messageLimitID, mixedSizesID)
 	rec := &recording.Recording{
 		End: time.Second, Nodes: []uint64{1}, Requests: []recording.Request{{Class: "put", End: time.Second}},
 	}
@@ -118,17 +133,9 @@ func TestPageShowsTheMessagesOfThreeParts(t *testing.T) {
 	assert.NotContains(t, text.String(), "A typical put")
 }
 
-// The page shows the overview's table, and links to the run's own tables.
-func TestPercentilesAreThoseOfTheRun(t *testing.T) {
-	r := saveOverview(t, t.TempDir(), ThroughputID).Runs[ThroughputID]
-	v := busiestVariant(r)
-	want := fmt.Sprintf("%.2f", v.Metrics[results.MetricP99].Center/1e6)
-	assert.Equal(t, want, formatMilliseconds(v, results.MetricP99))
-}
-
 // The conditions of the rows must not crowd their latency out of the run's own table.
 func TestThroughputRunShowsLatency(t *testing.T) {
-	r := saveOverview(t, t.TempDir(), ThroughputID).Runs[ThroughputID]
+	r := saveOverview(t, t.TempDir(), throughputID).Runs[throughputID]
 	assert.Regexp(t, `variant .* p50 +p99`, page.Digest(r).Text())
 }
 
@@ -140,27 +147,18 @@ func TestFitsNarrowTerminal(t *testing.T) {
 	}
 }
 
-// Rows with each of the three verdicts still leave room for the latency.
-func TestTablesStayInOnePieceInNarrowTerminal(t *testing.T) {
-	r := all.NewReport(BatchingID, simulateBatching(t, map[string]float64{"none": 5e3}))
-	text := doc.Document{Intro: []doc.Block{presentBatching(r).tables[0]}, Compact: true}.TextFor(doc.MinTextWidth)
-	assert.Regexp(t, `(?m)^  none .*avoid .* ms$`, text)
-	assert.Regexp(t, `(?m)^  adaptive .*equivalent .* ms$`, text)
-	assert.NotContains(t, text, "\n\n")
-}
-
 // The run's metric, the terminal's line and the profile's section agree.
 func TestLeaderCPUHasOneValue(t *testing.T) {
-	o := saveOverview(t, t.TempDir(), ThroughputID)
-	r := o.Runs[ThroughputID]
-	for _, trial := range r.Run.TrialsOf(busiestVariant(r).Variant.ID, results.TrialMeasured) {
+	o := saveOverview(t, t.TempDir(), throughputID)
+	r := o.Runs[throughputID]
+	for _, trial := range r.Run.TrialsOf(busiestID, results.TrialMeasured) {
 		trial.Stages.Leader = 1
 		trial.Processes = map[string]results.Process{"node1": {CPUS: 0.9}}
 	}
 	all.Analyze(r)
-	want := findings.MetricStat(r, busiestVariant(r), results.MetricLeaderCPU).Value
+	want := findings.MetricStat(r, r.Variant(busiestID), results.MetricLeaderCPU).Value
 	require.NotEmpty(t, want)
-	assert.Contains(t, o.Digest().Text(), ": "+want+" per operation")
+	assert.Contains(t, o.Digest().Text(), want+" per op: syscalls 60%")
 	assert.Contains(t, renderPage(t, o), "uses "+want+" of CPU time per op")
 }
 
@@ -229,60 +227,16 @@ func simulateLimits(t *testing.T, idle float64) *results.Run {
 	})
 }
 
-// A part words its usual advice only if its run supports that.
-func TestAdviceFollowsTheRun(t *testing.T) {
-	equal := func(map[string]string) float64 { return 1000 }
-	for _, tt := range []struct {
-		part          string
-		run           *results.Run
-		want, wantNot string
-	}{
-		{part: BatchingID, run: simulateBatching(t, nil), want: "Use ", wantNot: "Batching cut"},
-		{
-			part: BatchingID, run: simulateBatching(t, map[string]float64{"none": 6e3, "linger": 15e3}),
-			want: "With 64 clients: Use batching=linger linger=1ms", wantNot: "the default",
-		},
-		{part: ChunkSizeID, run: simulateThroughput(t, nil, equal), want: "several loads", wantNot: "ops/s"},
-		{part: AppendSizeID, run: simulateBuiltIn(t, "append-size-short", nil, equal), want: "Use ", wantNot: "keep the"},
-		{
-			part: MessageLimitID, run: runtest.FailVariant(simulateLimits(t, 0.02), "v07", "node 1 has exited"),
-			want: "Use ", wantNot: "default limit",
-		},
-		{part: MessageLimitID, run: simulateLimits(t, 0.002), want: "avoid", wantNot: "Send the chunks"},
-		{
-			part: MixedSizesID, run: runtest.FailVariant(simulateMixedSizes(t), "v02", "node 1 has exited"),
-			want: "has exited", wantNot: "use chunking=paced",
-		},
-		{
-			part: ChunkingID, run: runtest.FailVariant(simulateChunking(t), "v05", "node 1 has exited"),
-			want: "failed", wantNot: "works under both",
-		},
-	} {
-		o := &Overview{Runs: map[string]*report.Report{tt.part: all.NewReport(tt.part, tt.run)}}
-		for _, text := range []string{strings.Join(strings.Fields(o.Digest().Text()), " "), renderPage(t, o)} {
-			assert.Contains(t, text, tt.want, tt.part)
-		}
-		assert.NotContains(t, strings.Join(strings.Fields(o.Digest().Text()), " "), tt.wantNot, tt.part)
-	}
-}
-
 // simulateAppendSizes returns a run whose throughput is proportional to the puts that share an fsync.
 func simulateAppendSizes(t *testing.T) *results.Run {
 	t.Helper()
-	return simulateAppendSizesWith(t, nil)
-}
-
-// simulateAppendSizesWith is like simulateAppendSizes, with settings that the user gave.
-func simulateAppendSizesWith(t *testing.T, set map[string]string) *results.Run {
-	t.Helper()
 	putsPerFsync := func(config map[string]string) float64 {
-		entries := param.AppendSize.In(config).Mean() / entrySize
-		if param.InflightMessages.In(config) == pipelined {
-			return 128
+		if config["inflight-messages"] == "1" {
+			return min(128, param.AppendSize.In(config).Mean()/305)
 		}
-		return entries
+		return 128
 	}
-	return simulateBuiltIn(t, "append-size-short", set, func(c map[string]string) float64 { return 93 * putsPerFsync(c) })
+	return simulateBuiltIn(t, "append-size-short", nil, func(c map[string]string) float64 { return 93 * putsPerFsync(c) })
 }
 
 // simulateChunking returns a run in which the strategies fail where the real ones do.
@@ -304,42 +258,6 @@ func simulateChunking(t *testing.T) *results.Run {
 		})
 	}
 	return run
-}
-
-// The remedy for a stall is named only if it was seen to work.
-func TestNamesAppendSizeThatAvoidsStall(t *testing.T) {
-	r := saveOverview(t, t.TempDir(), ChunkingID).Runs[ChunkingID]
-	table := chunkingTable(r)
-	assert.Equal(t, []string{"none, append-size=32KiB", "works", "rejects values above 63.7 KiB"}, table.Rows[1])
-	assert.Contains(t, presentChunking(r).reason, "append-size=32KiB prevented")
-
-	r.Run = runtest.FailVariant(r.Run, "v02", "node 1 has exited")
-	all.Analyze(r)
-	table = chunkingTable(r)
-	assert.Equal(t, "failed", table.Rows[1][1])
-	assert.Empty(t, presentChunking(r).reason)
-}
-
-// The buffer pool is blamed only for a significant drop, and only if it is grpc-go's.
-func TestExplainsCliff(t *testing.T) {
-	r := saveOverview(t, t.TempDir(), ChunkSizeID).Runs[ChunkSizeID]
-	c := &r.Summary.Curves[0]
-	present := comparing(presentChunkSizes)
-	assert.Contains(t, present(r).reason, "grpc-go's buffer pool")
-
-	r.ComparisonOf(c.Points[2].Variant).Verdict = stats.Inconclusive
-	assert.Empty(t, present(r).reason)
-
-	r = saveOverviewWith(t, t.TempDir(), map[string]string{"codec": "zero-copy"}, ChunkSizeID).Runs[ChunkSizeID]
-	assert.Empty(t, present(r).reason)
-}
-
-// Both the overview and the run's own table have the gain and its cost in one row.
-func TestMixedSizesSideBySide(t *testing.T) {
-	o := saveOverview(t, t.TempDir(), MixedSizesID)
-	assert.Regexp(t, `paced +12 ms .* -75% .* 54 ms`, o.Digest().Text())
-	ofRun := doc.Document{Sections: page.Sections(o.Runs[MixedSizesID])}
-	assert.Regexp(t, `chunking=paced +12 ms .* 54 ms`, ofRun.Text())
 }
 
 // logNormalHistogram returns 2,000 evenly spaced quantiles of a log-normal distribution.
@@ -381,13 +299,13 @@ func saveOverviewWith(t *testing.T, root string, set map[string]string, parts ..
 		return 1 / (0.02 + 2e-5*chunks + cliff[config["chunk-size"]])
 	}
 	runs := map[string]func() *results.Run{
-		ThroughputID:   func() *results.Run { return simulateThroughput(t, set, smallValues) },
-		BatchingID:     func() *results.Run { return simulateBatching(t, map[string]float64{"none": 6e3}) },
-		AppendSizeID:   func() *results.Run { return simulateAppendSizes(t) },
-		MessageLimitID: func() *results.Run { return simulateLimits(t, 0.02) },
-		ChunkingID:     func() *results.Run { return simulateChunking(t) },
-		ChunkSizeID:    func() *results.Run { return simulateBuiltIn(t, "chunk-size-short", set, largeValues) },
-		MixedSizesID:   func() *results.Run { return simulateMixedSizes(t) },
+		throughputID:   func() *results.Run { return simulateThroughput(t, set, smallValues) },
+		batchingID:     func() *results.Run { return simulateBatching(t, map[string]float64{"none": 6e3}) },
+		appendSizeID:   func() *results.Run { return simulateAppendSizes(t) },
+		messageLimitID: func() *results.Run { return simulateLimits(t, 0.02) },
+		chunkingID:     func() *results.Run { return simulateChunking(t) },
+		chunkSizeID:    func() *results.Run { return simulateBuiltIn(t, "chunk-size-short", set, largeValues) },
+		mixedSizesID:   func() *results.Run { return simulateMixedSizes(t) },
 	}
 
 	dir := filepath.Join(root, "20261123-103000-overview-1f0c")
@@ -405,18 +323,16 @@ func saveOverviewWith(t *testing.T, root string, set map[string]string, parts ..
 	return o
 }
 
-var allParts = []string{ThroughputID, BatchingID, AppendSizeID, ChunkingID, MessageLimitID, ChunkSizeID, MixedSizesID}
+var allParts = []string{throughputID, batchingID, appendSizeID, chunkingID, messageLimitID, chunkSizeID, mixedSizesID}
 
 func renderPage(t *testing.T, o *Overview) string {
 	t.Helper()
-	var b strings.Builder
-	require.NoError(t, o.Page().WriteHTML(&b))
-	return b.String()
+	return reporttest.Render(t, o.Page().WriteHTML)
 }
 
 func assertIsBrief(t *testing.T, text string) {
 	t.Helper()
-	assert.LessOrEqual(t, strings.Count(text, "\n"), 145, text)
+	assert.LessOrEqual(t, strings.Count(text, "\n"), 170, text)
 	for line := range strings.SplitSeq(text, "\n") {
 		assert.LessOrEqual(t, utf8.RuneCountInString(line), 100, line)
 	}
@@ -443,16 +359,15 @@ func TestPage(t *testing.T) {
 	page := html.UnescapeString(renderPage(t, saveOverview(t, t.TempDir(), allParts...)))
 	rest := page
 	for _, want := range []string{
-		"Median latency (p50)", ">Summary<",
-		"Throughput and latency (in real time)", "topology=in-process<", "Latency: put, 8 clients, WAL, 1 ms RTT",
-		"Where a write's time goes", `href="throughput/report.html"`,
-		"Batching (in real time)", ">adaptive<", "Batching cut", "Throughput with 64 clients",
-		"Append size on a slow disk (simulated)", ">pipelined, 1 entry<", ">one at a time, 128 entries<",
-		"keep the appends pipelined", "Throughput by append size",
-		"stalls on appends above 64KiB",
-		"Message-size limit (simulated)", ">stream, 32KiB<", "Send the chunks on a stream", "Throughput by size limit",
-		"Chunk size (in real time)", ">1MiB (default)<", "grpc-go's buffer pool", "Throughput by chunk size", ">default<",
-		"Mixed value sizes (simulated)", ">paced<",
+		"p50 latency", ">Summary<", ">keep greedy", ">keep 4MiB<", ">keep 1MiB<",
+		`id="throughput"`, "topology=in-process<", "Latency histogram", "Where a write's time goes",
+		`href="throughput/report.html"`,
+		`id="batching"`, "all waiting puts", ">adaptive<",
+		`id="append-size"`, "simulated", "Small appends share", ">256 (pipelined), 305 B (1 entry)<", "<figure",
+		`id="chunking"`, "stalls on appends above 64KiB",
+		`id="message-limit"`, "waits a round trip",
+		`id="chunk-size"`, "buffer pool", ">1MiB<", "<figure",
+		`id="mixed-sizes"`, ">paced<",
 		"Where the leader's CPU time goes with 256 B values",
 		"throughput/pprof/v03-baseline/leader/cpu.pb.gz",
 	} {
@@ -460,63 +375,14 @@ func TestPage(t *testing.T) {
 		_, rest, found = strings.Cut(rest, want)
 		require.True(t, found, "%q is missing or out of order", want)
 	}
-	for _, part := range Parts {
-		assert.Equal(t, 1, strings.Count(page, ">"+part.title+" ("), part.title)
-	}
-	assert.Equal(t, 1, strings.Count(page, "Send the chunks on a stream"))
-	assert.Equal(t, 5, strings.Count(page, "<figure"))
 	assert.NotRegexp(t, `<script|<link|src=|href="(https?:)?//`, page)
-}
-
-// No load has both the latency and the throughput that lead the page.
-func TestLargeFiguresHaveTheOtherFigureOfTheirLoad(t *testing.T) {
-	o := saveOverview(t, t.TempDir(), ThroughputID)
-	r := o.Runs[ThroughputID]
-	large := leadingStats(o)
-	require.Len(t, large, 2)
-	assert.Equal(t, "put, 8 clients, WAL, 1 ms RTT", large[0].Detail)
-	assert.Contains(t, unwrapped(large[0].Subject), "at "+value(r.Variant("v01"), results.MetricThroughput))
-	assert.Equal(t, "put, 256 clients, in-memory log, loopback", large[1].Detail)
-	assert.Contains(t, unwrapped(large[1].Subject), "p50 "+formatMilliseconds(r.Variant("v03"), results.MetricP50))
-}
-
-// A phone has room for the name of a row and three numbers.
-func TestFirstTableOfThePageLeadsWithResults(t *testing.T) {
-	table := fullThroughputTable(saveOverview(t, t.TempDir(), ThroughputID).Runs[ThroughputID])
-	assert.Equal(t, []string{"load", "ops/s", "p50 ms", "p99 ms"}, table.Headings()[:4])
-	names := map[string]bool{}
-	for _, row := range table.Rows {
-		names[row[0]] = true
-	}
-	assert.Len(t, names, 7, "each row has its own name")
 }
 
 // A phone has no room for the column with the advice, so the name of each row repeats it.
 func TestPageHasTheAdviceBelowEachName(t *testing.T) {
-	page := renderPage(t, saveOverview(t, t.TempDir(), BatchingID, MixedSizesID))
+	page := renderPage(t, saveOverview(t, t.TempDir(), batchingID, mixedSizesID))
 	assert.Contains(t, page, `>none<b class="verdict">avoid</b></th>`)
 	assert.Contains(t, page, `>paced<b class="verdict">use</b></th>`)
-}
-
-// Each row differs from its neighbors in one setting, so neither is blamed for the cost of the other.
-func TestAppendSizesAreTwoLinesOfThreeSizes(t *testing.T) {
-	r := all.NewReport(AppendSizeID, simulateAppendSizes(t))
-	assert.ElementsMatch(t, []string{"inflight-messages", "append-size"}, r.Run.Experiment.Axes)
-	defaults := experiment.DefaultSettings(nil)
-	assert.Equal(t, pipelined.Value, defaults.Get(pipelined.Name))
-
-	plot := comparing(presentAppendSizes)(r).chart
-	require.Len(t, plot.Series, 2)
-	for _, line := range plot.Series {
-		assert.Len(t, line.Points, 3, line.Name)
-	}
-}
-
-func TestOmitsIntervalsThatSayNothing(t *testing.T) {
-	text := saveOverview(t, t.TempDir(), MessageLimitID, MixedSizesID).Digest().Text()
-	assert.Regexp(t, `one RPC per chunk, 32KiB .* -97% +avoid`, text)
-	assert.Regexp(t, `stream, 32KiB .* equivalent +within \d% +use`, text)
-	assert.Regexp(t, `small puts, p99 +change +advice +large puts`, text)
 }
 
 // However noisy the machine is, the warnings don't push the results off the screen.
@@ -529,14 +395,14 @@ func TestWithManyWarnings(t *testing.T) {
 	}
 	for i := range 30 {
 		warning := warning.TargetNote.New("note", "problem "+strconv.Itoa(i))
-		o.Runs[BatchingID].Summary.Warnings = append(o.Runs[BatchingID].Summary.Warnings, warning)
+		o.Runs[batchingID].Summary.Warnings = append(o.Runs[batchingID].Summary.Warnings, warning)
 	}
 
 	text := o.Digest().Text()
 	assertIsBrief(t, text)
-	shown := strings.Count(text, "! problem")
+	shown := strings.Count(text, "!  problem")
 	assert.Positive(t, shown)
-	assert.Contains(t, text, fmt.Sprintf("! The HTML report has %d more warnings", 30-shown))
+	assert.Contains(t, text, fmt.Sprintf("!  The HTML report has %d more warnings", 30-shown))
 	assert.Contains(t, renderPage(t, o), "batching-short: problem 29")
 }
 
@@ -554,16 +420,9 @@ func TestMergesWarnings(t *testing.T) {
 	assert.Equal(t, []string{"common", "first, third: rare"}, warnings(reports, true))
 }
 
-func TestFlagsShortProfile(t *testing.T) {
-	o := saveOverview(t, t.TempDir(), ThroughputID)
-	o.Runs[ThroughputID].Run.TrialsOf("v03", results.TrialProfile)[0].LeaderProfile.Samples = 250
-	all.Analyze(o.Runs[ThroughputID])
-	assert.Contains(t, o.Digest().Text(), "(only 250 samples)")
-}
-
 // The overview words the result of its run, whether or not that has a good size.
 func TestChunkSizesFollowTheResult(t *testing.T) {
-	r := saveOverview(t, t.TempDir(), ChunkSizeID).Runs[ChunkSizeID]
+	r := saveOverview(t, t.TempDir(), chunkSizeID).Runs[chunkSizeID]
 	defaults := experiment.DefaultSettings(nil)
 	baseline := r.Run.Variant(r.Answer.Results[0].Baseline)
 	require.Equal(t, defaults.Node.Effective().ChunkSize.String(), baseline.Params["chunk-size"])
@@ -576,9 +435,9 @@ func TestChunkSizesFollowTheResult(t *testing.T) {
 		noise  float64    // of 32KiB
 		want   string
 	}{
-		{speeds: [5]float64{5, 10, 7, 8, 10}, want: "Use chunk-size=1MiB or 32KiB. With 1MiB, throughput is 2.0x"},
-		{speeds: [5]float64{5, 13, 13, 10, 10}, want: "Use chunk-size=32KiB or 64KiB. With 32KiB, throughput is 30%"},
-		{speeds: [5]float64{1, 10, 2, 2, 10}, noise: 0.2, want: "chunk-size=1MiB and 32KiB were fastest; avoid 4KiB"},
+		{speeds: [5]float64{5, 10, 7, 8, 10}, want: "Keep chunk-size=1MiB. With 4KiB, throughput is 50% lower."},
+		{speeds: [5]float64{5, 13, 13, 10, 10}, want: "Use chunk-size=32KiB. Its throughput is 30% higher than with 1MiB."},
+		{speeds: [5]float64{1, 10, 2, 2, 10}, noise: 0.2, want: "Keep chunk-size=1MiB: nothing was shown to beat it."},
 		{speeds: [5]float64{10, 10, 10, 10, 10}, noise: 0.2, want: "Inconclusive"},
 	} {
 		for i, v := range r.Run.MeasuredVariants() {
@@ -590,39 +449,25 @@ func TestChunkSizesFollowTheResult(t *testing.T) {
 			}
 		}
 		all.Analyze(r)
-		for _, text := range []string{r.Findings.Results[0].Text, comparing(presentChunkSizes)(r).advice} {
-			assert.True(t, strings.HasPrefix(text, tt.want), text)
-		}
+		assert.Contains(t, unwrapped(overviewOfReport(chunkSizeID, r).Digest().Text()), "=> "+tt.want)
 	}
 }
 
 func TestShowsViolations(t *testing.T) {
-	o := saveOverview(t, t.TempDir(), ChunkSizeID, ThroughputID)
-	o.Runs[ChunkSizeID].Run.Trials[0].Violations = []string{"key k1 was lost"}
+	o := saveOverview(t, t.TempDir(), chunkSizeID, throughputID)
+	o.Runs[chunkSizeID].Run.Trials[0].Violations = []string{"key k1 was lost"}
 	for _, output := range []string{o.Digest().Text(), renderPage(t, o)} {
 		assert.Regexp(t, `key\s+k1\s+was\s+lost`, output)
 		assert.NotContains(t, output, "0 lost")
 	}
 }
 
-// The line about the leader's CPU time names only the load, so it must be about the defaults.
-func TestWithoutProfileOfBaseline(t *testing.T) {
-	o := saveOverview(t, t.TempDir(), ThroughputID)
-	total, _ := leaderCPU(o.Runs[ThroughputID])
-	require.NotEmpty(t, total)
-
-	o.Runs[ThroughputID].Run.TrialsOf("v03", results.TrialProfile)[0].Variant = "v04"
-	all.Analyze(o.Runs[ThroughputID])
-	total, _ = leaderCPU(o.Runs[ThroughputID])
-	assert.Empty(t, total)
-}
-
 func TestInterruptedOverview(t *testing.T) {
-	o := saveOverview(t, t.TempDir(), ThroughputID)
-	o.Runs[ThroughputID].Run.Complete = false
-	o.Runs[ThroughputID].Run.Trials = o.Runs[ThroughputID].Run.Trials[1:3]
-	o.Runs[ThroughputID].Run.TrialsCompleted = 2
-	all.Analyze(o.Runs[ThroughputID])
+	o := saveOverview(t, t.TempDir(), throughputID)
+	o.Runs[throughputID].Run.Complete = false
+	o.Runs[throughputID].Run.Trials = o.Runs[throughputID].Run.Trials[1:3]
+	o.Runs[throughputID].Run.TrialsCompleted = 2
+	all.Analyze(o.Runs[throughputID])
 	for _, output := range []string{o.Digest().Text(), renderPage(t, o)} {
 		assert.Contains(t, output, "INCOMPLETE: no results for batching, append-size, chunking, message-limit")
 		assert.Contains(t, output, "The results cover 2 of")
@@ -667,16 +512,58 @@ func TestProgressOnlyGrows(t *testing.T) {
 	assert.Equal(t, 1, strings.Count(printed, "in every part"))
 }
 
-func TestTitlesFollowTheSettings(t *testing.T) {
+// A part gives the reason of its experiment only if the run has the advice that it explains.
+func TestReasonsFollowTheRun(t *testing.T) {
+	equal := func(map[string]string) float64 { return 1000 }
+	cliff := func(c map[string]string) float64 { return 1000 - map[string]float64{"64KiB": 300}[c["chunk-size"]] }
+	sizes := func(set map[string]string, opsPerS func(map[string]string) float64) *results.Run {
+		return simulateBuiltIn(t, "chunk-size-short", set, opsPerS)
+	}
+	smallAppendsLose := func(c map[string]string) float64 { return min(1e4, param.AppendSize.In(c).Mean()) }
+	for _, tt := range []struct {
+		reason string
+		holds  *results.Run
+		fails  []*results.Run
+	}{
+		{
+			reason: "buffer pool", holds: sizes(nil, cliff),
+			fails: []*results.Run{sizes(nil, equal), sizes(map[string]string{"codec": "zero-copy"}, cliff)},
+		},
+		{
+			reason: "share an fsync", holds: simulateAppendSizes(t),
+			fails: []*results.Run{simulateBuiltIn(t, "append-size-short", nil, smallAppendsLose)},
+		},
+		{
+			reason: "waits a round trip", holds: simulateLimits(t, 0.02),
+			fails: []*results.Run{runtest.FailVariant(simulateLimits(t, 0.02), "v03", "node 1 has exited")},
+		},
+		{
+			reason: "can cut one value", holds: simulateChunking(t),
+			fails: []*results.Run{simulateBuiltIn(t, "chunking-short", nil, equal)},
+		},
+	} {
+		assert.Contains(t, unwrapped(overviewOf("x", tt.holds).Digest().Text()), tt.reason)
+		for _, run := range tt.fails {
+			assert.NotContains(t, unwrapped(overviewOf("x", run).Digest().Text()), tt.reason)
+		}
+	}
+}
+
+// The gain and its cost are in one row.
+func TestMixedSizesSideBySide(t *testing.T) {
+	assert.Regexp(t, `paced +12 ms .* -75% .* 54 ms`, saveOverview(t, t.TempDir(), mixedSizesID).Digest().Text())
+}
+
+func TestConditionsFollowTheSettings(t *testing.T) {
 	set := map[string]string{
 		"storage": "wal", "sync": "never", "nodes": "5", "value-size": "3MiB", "clients": "4", "link-delay": "10ms",
 	}
-	o := saveOverviewWith(t, t.TempDir(), set, ThroughputID, ChunkSizeID)
+	o := saveOverviewWith(t, t.TempDir(), set, throughputID, chunkSizeID)
 	for _, output := range []string{o.Digest().Text(), renderPage(t, o)} {
-		for _, want := range []string{"5 nodes", "WAL without fsync, 20 ms RTT", "link-delay=10ms", "3MiB values"} {
-			assert.Contains(t, output, want)
+		for name, value := range set {
+			assert.Contains(t, output, name+"="+value)
 		}
-		assert.Empty(t, regexp.MustCompile(`in-memory log|, loopback|256 B|(,| and) fsync`).FindString(output))
+		assert.NotRegexp(t, `storage=memory|loopback|256 ?B`, output)
 	}
 }
 
@@ -685,9 +572,8 @@ func TestAdviceQuotesALossThatTheTableDoesNotShow(t *testing.T) {
 	run := simulateBuiltIn(t, "chunk-size-short", nil, func(c map[string]string) float64 {
 		return 50 + map[string]float64{"32KiB": 7, "64KiB": -7}[c["chunk-size"]]
 	})
-	quiet := comparisonsOf(all.NewReport(ChunkSizeID, run))[0]
-	assert.NotContains(t, fmt.Sprint(presentChunkSizes(quiet).tables), " vs ")
+	assert.NotContains(t, overviewOf("x", run).Digest().Text(), " vs ")
 
-	noisy := comparisonsOf(all.NewReport(ChunkSizeID, disturb(run, quiet.baseline.Variant.ID, 1, 0.8)))[0]
-	assert.Regexp(t, `256KiB [^\]]+\] avoid \(-\d+% vs 32KiB\)`, fmt.Sprint(presentChunkSizes(noisy).tables))
+	noisy := overviewOf("x", disturb(run, run.Design.Groups[0].Baseline, 1, 0.8))
+	assert.Regexp(t, `avoid \(-\d+% vs chunk-size=32KiB\)`, unwrapped(noisy.Digest().Text()))
 }

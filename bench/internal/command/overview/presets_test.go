@@ -11,23 +11,23 @@ import (
 )
 
 func TestEachPartNamesWhatItsPresetsSkip(t *testing.T) {
-	o := saveOverview(t, t.TempDir(), ThroughputID, BatchingID)
-	for id, key := range map[string]string{ThroughputID: "cores", BatchingID: "sync"} {
+	o := saveOverview(t, t.TempDir(), throughputID, batchingID)
+	for id, key := range map[string]string{throughputID: "cores", batchingID: "sync"} {
 		p := results.Preset{Preset: request.Preset{Name: "mine", Description: "Our hosts"}}
 		p.Settings = map[string]string{key: "x"}
 		p.Skip(key, "no effect")
 		o.Runs[id].Run.Presets = []results.Preset{p}
 	}
 	for _, text := range []string{o.Digest().Text(), renderPage(t, o)} {
-		for _, want := range []string{"Our hosts", "All parts with cores=x", "Skipped cores=x", "Skipped sync=x"} {
+		for _, want := range []string{"Skipped cores=x", "Skipped sync=x"} {
 			assert.Equal(t, 1, strings.Count(text, want), want)
 		}
 	}
 }
 
 func TestLongHeaderIsWrapped(t *testing.T) {
-	o := saveOverview(t, t.TempDir(), ThroughputID)
+	o := saveOverview(t, t.TempDir(), throughputID)
 	long := strings.Repeat("word ", 30)
-	o.Runs[ThroughputID].Run.Presets = []results.Preset{{Preset: request.Preset{Name: "mine", Description: long + "end"}}}
+	o.Runs[throughputID].Run.Presets = []results.Preset{{Preset: request.Preset{Name: "mine", Description: long + "end"}}}
 	assert.NotContains(t, o.Digest().Text(), long)
 }

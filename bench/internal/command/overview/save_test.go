@@ -12,7 +12,7 @@ import (
 )
 
 func TestSaveWritesMarkdownWithTheChartsOfTheParts(t *testing.T) {
-	o := saveOverview(t, t.TempDir(), MixedSizesID)
+	o := saveOverview(t, t.TempDir(), mixedSizesID)
 	require.NoError(t, o.Save())
 	require.NoError(t, o.Save(), "with a report.html to point to")
 	text, err := os.ReadFile(filepath.Join(o.Dir, page.MarkdownFile))

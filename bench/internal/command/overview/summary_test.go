@@ -1,7 +1,6 @@
 package overview
 
 import (
-	"html"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -10,6 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/param"
 	"raftlab/bench/internal/results/rundir"
@@ -35,109 +35,103 @@ func blur(run *results.Run, f param.Field) *results.Run {
 	return disturb(run, run.Variants[i].ID, 1, 0.8)
 }
 
-func TestSummaryFollowsTheAdvice(t *testing.T) {
-	calls := func(gain float64) *results.Run {
-		return simulateThroughput(t, nil, func(c map[string]string) float64 {
-			return 10e3 * map[string]float64{"unary": 1, "batched": gain}[c["calls"]]
-		})
+// overviewOf returns an overview that has only one part.
+func overviewOf(part string, run *results.Run) *Overview {
+	return overviewOfReport(part, all.NewReport(part, run))
+}
+
+func overviewOfReport(part string, r *report.Report) *Overview {
+	return &Overview{Plan: []rundir.OverviewPart{{Dir: part}}, Runs: map[string]*report.Report{part: r}}
+}
+
+// summaryOf returns the rows of the summary, with a bar between their cells.
+func summaryOf(o *Overview) string {
+	var lines []string
+	for _, row := range o.Summary("").Rows {
+		lines = append(lines, strings.Join(row, " | "))
 	}
+	return strings.Join(lines, "\n")
+}
+
+func TestSummarySaysWhatToChoose(t *testing.T) {
 	sizes := simulateBuiltIn(t, "chunk-size-short", nil, func(map[string]string) float64 { return 50 })
 	cliff := disturb(disturb(sizes, "v01", 0.5, 0), "v03", 0.7, 0)
 	batching := simulateBatching(t, map[string]float64{"none": 6e3})
-	const losses = `[Ww]ithout batching, throughput falls by (39|4\d)% with 64 clients\. ` +
-		`With linger=1ms, throughput falls by 50% with 2 clients\.`
+	const losses = `linger: throughput -50% \(2 clients\); none: throughput -(39|4\d)% \(64 clients\)`
 	lost, interrupted := simulateMixedSizes(t), simulateMixedSizes(t)
 	lost.Trials[0].Violations = []string{"key k1 was lost"}
 	interrupted.Complete = false
 
-	for _, tt := range []struct {
-		part string
+	for name, tt := range map[string]struct {
 		run  *results.Run
 		want string
 	}{
-		{ThroughputID, calls(4), `256 clients and the CPU as the limit, client-side batching .* has 4\.0x the throughput`},
-		{ThroughputID, calls(1), `client-side batching .* and unary RPCs are equivalent within \d%\.`},
-		{ThroughputID, calls(1.08), `client-side batching .* has 1\.\d+x the throughput of unary RPCs\.`},
-		{ThroughputID, disturb(calls(1), "v07", 1, 1.2), `Inconclusive: this run cannot rank client-side batching`},
-		{BatchingID, batching, `only limit, keep batching=greedy\. ` + losses},
-		{BatchingID, blur(batching, param.BatchingLinger), `only limit, keep batching=greedy\. ` + losses},
-		{BatchingID, blur(batching, param.Batching.With("adaptive")), `only limit, ` + losses},
-		{BatchingID, simulateBatching(t, nil), `Without batching, throughput falls by at most \d% with 64 clients\.`},
-		{
-			BatchingID, simulateBatching(t, map[string]float64{"none": 6e3, "linger": 15e3}),
-			`without batching, throughput falls by \d+% with 64 clients\. Trade-off: .*64 clients.*2 clients`,
+		"two loads": {run: batching, want: `batching \| keep greedy.* \| ` + losses},
+		"a noisy rival is no reason to leave the default": {
+			run:  blur(batching, param.Batching.With("adaptive")),
+			want: `keep greedy.* \| ` + losses + `; adaptive: undecided`,
 		},
-		{
-			AppendSizeID, simulateAppendSizes(t),
-			`with group commit, pipeline the appends\. From 128 entries to 1, throughput falls by at most \d%, or by 99% ` +
-				`without pipelining \(simulated\)\.`,
+		"a trade-off has no choice": {
+			run:  simulateBatching(t, map[string]float64{"none": 6e3, "linger": 15e3}),
+			want: `batching \| – \| Trade-off: .*64 clients.*2 clients`,
 		},
-		{ChunkingID, simulateChunking(t), `Keep chunking=fragment\. Unsplit appends can stall .* \(simulated\)\.`},
-		{
-			ChunkingID, simulateBuiltIn(t, "chunking-short", nil, func(map[string]string) float64 { return 1000 }),
-			`Keep chunking=fragment \(simulated\)\.`,
+		"a value that costs only together with another": {
+			run: simulateAppendSizes(t),
+			want: `inflight-messages \| keep 256 \(pipelined\) \| 1 \(one at a time\): as good; at worst throughput -99%, ` +
+				`with inflight-messages=1 append-size=305B\nappend-size \| keep 16MiB \| .*: as good; at worst`,
 		},
-		{
-			MessageLimitID, simulateLimits(t, 0.02),
-			`Stream the chunks\. From a limit of 4MiB to 32KiB, throughput falls by at most \d%, or by 96% with unary ` +
-				`RPCs over a round trip of 20 ms \(simulated\)\.`,
+		"limits": {
+			run:  simulateChunking(t),
+			want: `keep fragment \| none: stalls on appends above 64KiB; reactive and raft: rejects values above 63.7 KiB`,
 		},
-		{ChunkSizeID, cliff, `With codec=proto and the CPU as the limit, 32KiB`},
-		{ChunkSizeID, cliff, `32KiB, 256KiB and 1MiB were fastest; avoid 4KiB \(-\d+%\) and 64KiB \(-\d+%\)\.`},
-		{ChunkSizeID, disturb(cliff, "v02", 1, 0.8), `32KiB, 256KiB and 1MiB were fastest`},
-		{ChunkSizeID, disturb(sizes, "v02", 2, 0), `32KiB was fastest; avoid 4KiB, 64KiB, 256KiB and 1MiB\.`},
-		{ChunkSizeID, disturb(disturb(sizes, "v03", 0.85, 0), "v02", 0.7, 1.8), `32KiB, 256KiB and 1MiB cannot be ruled out`},
-		{ChunkSizeID, disturb(sizes, "v02", 1, 0.8), `Chunk size\S* ?Inconclusive`},
-		{MixedSizesID, simulateMixedSizes(t), `chunk-size=32KiB, unless fsyncs are slow and the log has no group commit\.`},
-		{MixedSizesID, simulateMixedSizes(t), `It lowers the p99 latency of small puts by 75% \(simulated\)\.`},
-		{MixedSizesID, runtest.FailVariant(simulateMixedSizes(t), "v02", "node 1 has exited"), `No advice: .* failed`},
-		{MixedSizesID, lost, `No advice: the run found a consistency violation`},
-		{MixedSizesID, interrupted, `No advice: the run is incomplete`},
+		"settings that change together have one row": {
+			run: simulateLimits(t, 0.02),
+			want: `20 ms RTT, 50MB/s links, simulated\npeer-transport \| keep stream \| unary: throughput -\d+%; .*\n` +
+				`max-message-size \| keep 4MiB \| 32KiB: as good; at worst throughput -97%, with peer-transport=unary`,
+		},
+		"every loser is named": {
+			run:  cliff,
+			want: `loopback, .*in real time\nchunk-size \| keep 1MiB \| 4KiB: throughput -\d+%; 64KiB: throughput -\d+%; `,
+		},
+		"a winner":  {run: disturb(sizes, "v02", 2, 0), want: `use 32KiB \| With chunk-size=32KiB, throughput is .* 1MiB`},
+		"no winner": {run: disturb(sizes, "v02", 1, 0.8), want: `keep 1MiB \| .*32KiB.*: undecided`},
+		"latency":   {run: simulateMixedSizes(t), want: `chunking \| use paced \| .* p99 latency is 75% lower`},
+		"a failure": {
+			run:  runtest.FailVariant(simulateMixedSizes(t), "v02", "node 1 has exited"),
+			want: `^Part 1: no advice on x, because some or all of the variants failed\.$`,
+		},
+		"a violation": {run: lost, want: `^Part 1: no advice on x, because the run found a consistency violation\.$`},
+		"interrupted": {run: interrupted, want: `^Part 1: no advice on x, because the run is incomplete\.$`},
 	} {
-		skipped := MessageLimitID
-		if tt.part == skipped {
-			skipped = BatchingID
-		}
-		o := &Overview{
-			Plan: []rundir.OverviewPart{{Dir: skipped, Skipped: "it has its own conditions"}},
-			Runs: map[string]*report.Report{tt.part: all.NewReport(tt.part, tt.run)},
-		}
-		_, summary, _ := strings.Cut(o.Digest().Text(), "\nSummary\n")
-		_, page, _ := strings.Cut(html.UnescapeString(renderPage(t, o)), ">Summary<")
-		for _, text := range []string{summary, page} {
-			for _, want := range []string{tt.want, "Skipped with these settings", "Not measured", ownLoadArgs} {
-				assert.Regexp(t, want, strings.Join(strings.Fields(text), " "))
-			}
+		assert.Regexp(t, tt.want, summaryOf(overviewOf("x", tt.run)), name)
+	}
+}
+
+func TestSummaryAccountsForEveryPart(t *testing.T) {
+	o := saveOverview(t, t.TempDir(), throughputID, chunkSizeID)
+	o.Plan[1].Skipped = "it has its own conditions"
+	assert.Contains(t, summaryOf(o), "Part 2: batching was skipped with these settings.\nPart 3: append-size was not measured.")
+}
+
+func TestSummaryLinksEachRowToItsPart(t *testing.T) {
+	o := saveOverview(t, t.TempDir(), allParts...)
+	page, summary := renderPage(t, o), o.Summary("")
+	for i, row := range summary.Rows {
+		if link := summary.Extras[i].Link; !doc.IsSubheading(row) {
+			assert.Contains(t, page, `<a href="`+link+`">`+row[0]+`</a>`)
+			assert.Contains(t, page, `<h2 id="`+strings.TrimPrefix(link, "#")+`">`)
 		}
 	}
 }
 
 // The summary claims no condition that the user's settings have removed.
-func TestSummaryHasOnlyTheConditionsOfItsRun(t *testing.T) {
-	for _, set := range []map[string]string{{"storage": "wal"}, {"link-delay": "1ms"}, {"link-bandwidth": "1Gbit/s"}} {
-		o := saveOverviewWith(t, t.TempDir(), set, ChunkSizeID)
-		assert.Contains(t, summarizeChunkSizes(comparisonsOf(o.Runs[ChunkSizeID])[0]), "With codec=proto, ", set)
-	}
-	for _, tt := range []struct {
-		key, loop string
-		want      bool
-	}{
-		{key: "raft-loop", loop: "blocking", want: true},
-		{key: "raft-loop", loop: "serial"},
-		{key: "raft-loop@2+3", loop: "serial"},
+func TestSummaryHasTheConditionsOfItsRun(t *testing.T) {
+	for want, set := range map[string]map[string]string{
+		"storage=wal":   {"storage": "wal"},
+		"2 ms RTT":      {"link-delay": "1ms"},
+		"1Gbit/s links": {"link-bandwidth": "1Gbit/s"},
 	} {
-		r := all.NewReport(AppendSizeID, simulateAppendSizesWith(t, map[string]string{tt.key: tt.loop}))
-		text := unwrapped((&Overview{Runs: map[string]*report.Report{AppendSizeID: r}}).Digest().Text())
-		assert.Equal(t, tt.want, strings.Contains(text, "group commit"), tt)
-		assert.Equal(t, tt.want, strings.Contains(text, "share an fsync"), tt)
-	}
-}
-
-func TestComparisonsShowTheLatencyThatTheSamplesSupport(t *testing.T) {
-	for opsPerS, want := range map[float64]string{1000: "p99", 10: "p50"} {
-		run := simulateBuiltIn(t, "chunk-size-short", nil, func(map[string]string) float64 { return opsPerS })
-		runtest.EditTrials(run, "", func(t *results.Trial) { t.Histograms = nil })
-		c := comparisonsOf(all.NewReport(ChunkSizeID, run))[0]
-		assert.Equal(t, want, c.latency().heading)
+		summary := summaryOf(saveOverviewWith(t, t.TempDir(), set, chunkSizeID))
+		assert.Contains(t, summary, "Part 6: 2 MiB values, "+want+", in real time")
 	}
 }

@@ -167,6 +167,7 @@ func (e *entry) overviewSection() doc.Section {
 		return section
 	}
 	section.Link = reportURL(e.name)
+	section.Blocks = append(section.Blocks, e.overview.Summary(section.Link))
 	for _, r := range e.reports {
 		if r.Progress != nil {
 			section.Blocks = append(section.Blocks, status(r))

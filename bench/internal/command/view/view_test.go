@@ -217,7 +217,8 @@ func TestPathTraversal(t *testing.T) {
 // An overview is one entry of the index, and links lead down to each of its parts and back.
 func TestLinksLeadInBothDirections(t *testing.T) {
 	root := t.TempDir()
-	require.NoError(t, rundir.CreateOverview(filepath.Join(root, "all")))
+	plan := []rundir.OverviewPart{{Dir: "throughput"}, {Dir: "chunk-size"}}
+	require.NoError(t, rundir.CreateOverview(filepath.Join(root, "all"), plan...))
 	runtest.Save(t, filepath.Join(root, "all", "throughput"), runtest.Quick())
 	runtest.Save(t, filepath.Join(root, "all", "chunk-size"), runtest.Chunking())
 	runtest.Save(t, filepath.Join(root, "single"), runtest.Quick())
@@ -245,7 +246,7 @@ func TestLinksLeadInBothDirections(t *testing.T) {
 func TestOverviewIsServed(t *testing.T) {
 	root := t.TempDir()
 	dir := filepath.Join(root, "20261123-103000-overview-1f0c")
-	require.NoError(t, rundir.CreateOverview(dir))
+	require.NoError(t, rundir.CreateOverview(dir, rundir.OverviewPart{Dir: "throughput"}))
 	prefix := "/runs/" + filepath.Base(dir)
 	assert.Contains(t, serve(t, root, prefix+"/report.html").Body.String(), "no results yet")
 

@@ -78,3 +78,19 @@ func follows(axis, other string, group []*results.Variant) bool {
 	}
 	return true
 }
+
+// OfPair returns the group of two variants that come from different runs, without any conditions. They are compared
+// by the metric of a goal, and are no alternatives. kind is that of the run that combines them.
+func OfPair(kind results.RunKind, goal results.Goal, p results.Pair) results.Group {
+	goal.Purpose, goal.Axis = results.PurposeDescribe, ""
+	if kind == results.RunGate {
+		goal.Purpose, goal.WeighsSideEffects = results.PurposeGate, false
+	}
+	return results.Group{
+		Conditions: map[string]string{},
+		Variants:   []string{p.Baseline, p.Variant},
+		Baseline:   p.Baseline,
+		Pairs:      []results.Pair{p},
+		Goal:       goal,
+	}
+}

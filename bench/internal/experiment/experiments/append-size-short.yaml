@@ -10,13 +10,22 @@
 name: append-size-short
 question: What does a limit on the entries per append cost on a slow disk, with and without pipelining?
 subject: append-size
-fixed: {topology: simulated, storage: wal, disk-delay: 10ms, packing: entry, clients: 256, conns: 4, keys: 200}
+fixed: {topology: simulated, cores: 0, storage: wal, disk-delay: 10ms, packing: entry, clients: 256, conns: 4, keys: 200}
 vary:
   inflight-messages: [256, 1]
-  # An entry takes just under 305 bytes, so these appends hold up to 1, 16 and 128 of them.
-  append-size: [305, 4880, 39040]
-baseline: {inflight-messages: 256, append-size: 39040}
-pairs:
-  - {inflight-messages: 256, append-size: [39040, 305]}
-  - {inflight-messages: 1, append-size: [39040, 305]}
+  # An entry takes just under 305 bytes. The default holds the puts of all clients.
+  append-size: [305, 4880, 16MiB]
+baseline: {inflight-messages: 256, append-size: 16MiB}
+labels:
+  inflight-messages=256: pipelined
+  inflight-messages=1: one at a time
+  append-size=305: 1 entry
+  append-size=4880: 16 entries
+reasons:
+  - use: {inflight-messages: 256, append-size: 305}
+    avoid: {inflight-messages: 1, append-size: 305}
+    because: Small appends share an fsync if they are pipelined and the log has group commit. Sent one at a time, each
+      waits for its own.
+assumes: [op, workload, clients, rate, think-time, key-size, value-size, storage, sync, append-size, append-count,
+          packing, inflight-messages]
 measure: {warmup: 100ms, duration: 250ms, repetitions: 4, profile-duration: 0s}

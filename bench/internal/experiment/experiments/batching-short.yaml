@@ -16,4 +16,11 @@ include:
   - {clients: 2, batching: linger, linger: 1ms}
 baseline: {batching: greedy}
 group-by: [clients]
+columns: [leader-cpu]
+reasons:
+  - avoid: {batching: none}
+    because: With greedy, the leader proposes all waiting puts together, so they share its CPU time.
+  - avoid: {batching: linger, clients: 2}
+    because: With linger, the leader waits for further puts, which so few clients cannot send.
+assumes: [op, workload, rate, think-time, batching]
 measure: {warmup: 300ms, duration: 1500ms, repetitions: 2, profile-duration: 0s}

@@ -18,4 +18,5 @@ vary:
   nodes: [3, 5, 7]
 baseline: {nodes: 3}
 group-by: [value-size, clients]
+columns: [MB/s]
 measure: {warmup: 100ms, duration: 300ms, repetitions: 4}

@@ -1,13 +1,11 @@
 package advice
 
 import (
-	"fmt"
 	"slices"
 
 	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/phrase"
-	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 	"raftlab/internal/humanize"
 	"raftlab/internal/xslices"
@@ -15,107 +13,43 @@ import (
 
 // This file words the advice of a [answer.Result]. It compares nothing itself.
 
-// Recommend says which variants of a result to use, and gives the figure of its deciding pair: "Keep
-// peer-transport=stream. It has 2.9x the throughput of unary." The result must have a variant to use.
+// Recommend names the [Choice] of a result, which must have one, and gives the figure of its deciding pair: "Keep
+// peer-transport=stream. With unary, throughput is 66% lower." The table marks any variants that are as good.
 func Recommend(r *report.Report, result *answer.Result) string {
 	w := newWriter(r, result)
-	good := answer.VariantsOf(result.With(answer.Use))
-	named := good
-	if onlyDifference(w.keysOf(good)) == "" { // their names would not fit, and the table marks the others
-		named = good[:1]
-	}
-	verb := "Use "
-	if result.Kind == answer.KeepBaseline {
-		verb = "Keep "
-	}
-	choice := verb + w.list(named, humanize.Alternatives)
+	id := Choice(r, result)
+	choice := phrase.Capitalize(Verb(r, id)) + " " + w.name(id)
 
 	pair := result.Pair
-	if own := result.Row(named[0]).Comparison; own != nil && len(named) < len(good) && !result.IsPaired(named[0]) {
-		pair = own // the deciding pair would be about a variant that the conclusion does not name
+	if own := result.Row(id).Comparison; own != nil && (pair == nil || !r.Run.IsSameChoice(pair.Variant, id)) {
+		pair = own.OrBestCase() // the deciding pair would be about a variant that the conclusion does not name
 	}
-	if !hasFigure(pair) {
-		return choice + ": no other variant handles this load."
-	}
-	spread, isKnown := spreadOf(result, good)
 	switch {
-	case !isKnown || !result.Recommends(pair.Variant) || !result.Recommends(pair.Baseline):
-		return choice + ". " + w.figure(pair, named...)
-	case len(named) < len(good):
-		others := "the " + humanize.Plural(len(good)-1, "other good variant")
-		if len(good) == 2 {
-			others = w.name(good[1])
-		}
-		return fmt.Sprintf("%s. Its %s is within %s of that with %s.", choice, quantityOf(pair), spread, others)
+	case !hasFigure(pair):
+		return choice + ": no other variant handles this load."
+	case !result.Recommends(id):
+		choice += ": nothing was shown to beat it"
+	case id == result.Baseline && pair.Verdict != stats.Worse:
+		choice += ": nothing beats it by " + humanize.Percent(stats.EquivalenceMargin)
 	}
-	return fmt.Sprintf("%s. Their %s differs by at most %s.", choice, quantityOf(pair), spread)
+	return choice + ". " + w.figure(pair, id)
 }
 
-// spreadOf formats the largest difference between any two of some variants that their intervals allow. It is
-// unknown unless each is the baseline or has an interval, under a single load.
-func spreadOf(result *answer.Result, ids []string) (spread string, isKnown bool) {
-	lo, hi := 1.0, 1.0
-	for _, id := range xslices.Without(ids, result.Baseline) {
-		c := result.Row(id).Comparison
-		if c == nil || !c.Ratio.HasInterval() {
-			return "", false
-		}
-		lo, hi = min(lo, c.Ratio.Lo), max(hi, c.Ratio.Hi)
-	}
-	widest := stats.Estimate{Lo: 1, Hi: hi / lo}
-	if len(ids) == 2 { // they differ in only one direction
-		widest = stats.Estimate{Lo: lo, Hi: hi}
-	}
-	return phrase.MaxDeviation(widest), result.Loads == 0
-}
-
-// AdviseAgainst words a result that has variants to avoid, but none that is known to be good. It names those that
-// are ahead all the same: "chunk-size=32KiB and 1MiB were fastest; avoid 64KiB (-31%)."
+// AdviseAgainst words a result that has variants to avoid, but no [Choice]: "Avoid chunk-size=4KiB and 64KiB. With
+// 4KiB, throughput is 31% lower than with 1MiB."
 func AdviseAgainst(r *report.Report, result *answer.Result) string {
 	w := newWriter(r, result)
-	avoided := result.With(answer.Avoid)
-	loser := xslices.Prefer(avoided, func(row answer.Row) bool { return result.IsPair(row.Defeat) })
-	loss := fromSideOf(loser.Variant, loser.Defeat)
-	open := answer.VariantsOf(xslices.Filter(result.With(answer.Undecided), isContender))
-	isImprecise := len(result.UndecidedFor(answer.ReasonImprecise)) == len(open)
-
-	if len(open) > 1 && isImprecise && w.areAhead(open) {
-		leaders := phrase.StartWithName(w.list(open, shortList))
-		rank := "best"
-		if results.IsThroughput(result.Metric) || results.IsLatency(result.Metric) {
-			rank = "fastest"
-		}
-		return fmt.Sprintf("%s were %s; avoid %s (%s).", leaders, rank, w.name(loser.Variant), w.change(&loss))
+	avoided := answer.VariantsOf(result.With(answer.Avoid))
+	text := "Avoid " + w.list(avoided, func(names []string) string { return humanize.ShortList(names, phrase.MaxNamed) })
+	topic := ""
+	if len(avoided) == 1 {
+		topic = avoided[0]
 	}
-	text := "Avoid " + w.name(loser.Variant) + ". " + w.figure(&loss, loser.Variant)
-	if !isImprecise && result.Loads == 0 {
-		text += " No further advice: " + WhyUndecided(r, result) + "."
+	text = phrase.Join(" ", text+".", w.figure(result.Pair, topic))
+	if why := WhyUndecided(r, result); why != tooWide && result.Loads == 0 {
+		text += " No further advice: " + why + "."
 	}
 	return text
-}
-
-// isContender reports whether an undecided variant may be the best choice.
-func isContender(row answer.Row) bool {
-	return row.Reason != answer.ReasonUnexercised && row.Reason != answer.ReasonNotASetting
-}
-
-func shortList(names []string) string { return humanize.ShortList(names, phrase.MaxNamed+1) }
-
-// areAhead reports whether the variants that nothing beats have the best values, under a single load. They need
-// not: an interval can be too wide to lose, and a variant can lose by another metric.
-func (w *writer) areAhead(unbeaten []string) bool {
-	metric := results.MetricByKey(w.result.Metric)
-	score := func(id string) float64 {
-		value := w.Variant(id).Metrics[metric.Key].Center
-		if results.Direction(metric.Key) == stats.HigherIsBetter {
-			return value
-		}
-		return -value
-	}
-	isAhead := func(id string) bool {
-		return xslices.All(w.result.With(answer.Avoid), func(row answer.Row) bool { return score(id) > score(row.Variant) })
-	}
-	return w.result.Loads == 0 && xslices.All(unbeaten, isAhead)
 }
 
 // StateInconclusive says why a result supports no advice, and gives what its deciding pair has shown.
@@ -127,11 +61,11 @@ func StateInconclusive(r *report.Report, result *answer.Result) string {
 	case !hasFigure(pair):
 		return "Inconclusive: " + why + "."
 	case !pair.HasEvidence() && result.Warning() == nil: // the figure is all that the user has asked for
-		return w.figure(pair) + " Advice " + phrase.NeedsRepetitions(result.MinRepetitions) + "."
+		return w.figure(pair, "") + " Advice " + phrase.NeedsRepetitions(result.MinRepetitions) + "."
 	case why == tooWide && pair.Verdict == stats.Inconclusive: // the figure says as much
 		return "Inconclusive: " + w.clause(pair) + "."
 	}
-	return "Inconclusive: " + why + ". " + w.figure(pair)
+	return "Inconclusive: " + why + ". " + w.figure(pair, "")
 }
 
 const tooWide = "the intervals are too wide to rank the variants"
@@ -172,9 +106,9 @@ func StateTradeOff(r *report.Report, result *answer.Result) string {
 		}
 		return "Trade-off: " + w.clause(row.Gain) + ", but " + loss + "."
 	case result.Loads > 0 && !hasPrice(result):
-		return w.figure(result.Pair)
+		return w.figure(result.Pair, "")
 	case result.Loads > 0:
-		return phrase.Join(" ", "Trade-off: no variant is best under every load.", w.figure(result.Pair))
+		return phrase.Join(" ", "Trade-off: no variant is best under every load.", w.figure(result.Pair, ""))
 	}
 	// The variants differ in their guarantees, so all that can be said is what these cost.
 	choices := xslices.Filter(result.Variants(), func(id string) bool {

@@ -35,11 +35,11 @@ func compare(byName runtest.Throughputs) (*report.Report, *answer.Result) {
 
 func TestRecommend(t *testing.T) {
 	for want, byName := range map[string]runtest.Throughputs{
-		"Keep codec=a. It has 2.0x the throughput of b.":             {"codec=a": double, "codec=b": base},
-		"Use codec=b. It has 2.0x the throughput of a.":              {"codec=a": base, "codec=b": double},
-		"Use conns=2. Its throughput is 2.0x as high as with 1.":     {"conns=1": base, "conns=2": double},
-		"Use codec=a or b. Their throughput differs by at most 1%.":  {"codec=a": base, "codec=b": base},
-		"Keep codec=a. Its throughput is 43% higher than with none.": {"codec=a": base, "codec=none": slower},
+		"Keep codec=a. With b, throughput is 50% lower.":                          {"codec=a": double, "codec=b": base},
+		"Use codec=b. It has 2.0x the throughput of a.":                           {"codec=a": base, "codec=b": double},
+		"Use conns=2. Its throughput is 2.0x as high as with 1.":                  {"conns=1": base, "conns=2": double},
+		"Keep codec=a: nothing beats it by 10%. With b, throughput is within 1%.": {"codec=a": base, "codec=b": base},
+		"Keep codec=a. With none, throughput is 30% lower.":                       {"codec=a": base, "codec=none": slower},
 	} {
 		assert.Equal(t, want, advice.Recommend(compare(byName)))
 	}
@@ -50,14 +50,13 @@ func TestRecommendTheOnlyVariantThatWorks(t *testing.T) {
 	assert.Equal(t, "Keep codec=a: no other variant handles this load.", advice.Recommend(analyze(run)))
 }
 
-func TestAdviseAgainst(t *testing.T) {
+func TestDefaultIsKeptIfNothingBeatsIt(t *testing.T) {
 	r, result := compare(runtest.Throughputs{"codec=a": base, "codec=b": runtest.MayGain, "codec=c": slower})
-	assert.Equal(t, "codec=a and b were fastest; avoid c (-30%).", advice.AdviseAgainst(r, result))
-}
+	assert.Equal(t, "Keep codec=a: nothing was shown to beat it. With c, throughput is 30% lower.",
+		advice.Recommend(r, result))
 
-// The interval of b is too wide for it to lose, although its throughput is below that of c.
-func TestAdviseAgainstNamesNoLeadersUnlessTheyAreAhead(t *testing.T) {
-	r, result := compare(runtest.Throughputs{"codec=a": base, "codec=b": {200, 2000, 250, 1500}, "codec=c": slower})
+	r.Run.Variants[0].Baseline = false // the first of some values is no default
+	assert.Empty(t, advice.Choice(r, result))
 	assert.Equal(t, "Avoid codec=c. Its throughput is 30% lower than with a.", advice.AdviseAgainst(r, result))
 }
 

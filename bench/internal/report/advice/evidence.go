@@ -33,27 +33,16 @@ func hasFigure(c *answer.Comparison) bool { return c != nil && c.Ratio.N > 0 }
 
 func quantityOf(c *answer.Comparison) string { return results.MetricByKey(c.Metric).Quantity }
 
-// fromSideOf returns a comparison with the given one of its two variants as the numerator.
-func fromSideOf(id string, c *answer.Comparison) answer.Comparison {
-	if c.Baseline == id {
-		return c.Inverse("")
-	}
-	return *c
-}
-
-// figure states a comparison as a sentence, or returns "" if it has no ratio. topics are the variants that the
-// previous sentence was about. The sentence takes their side, and refers to them with a pronoun if it can.
-func (w *writer) figure(c *answer.Comparison, topics ...string) string {
-	if !hasFigure(c) {
+// figure states a comparison as a sentence, or returns "" if it has no ratio. topic is the ID of the variant that the
+// previous sentence was about, or "". The figure is never inverted for its sake, so it is the one in the table.
+func (w *writer) figure(c *answer.Comparison, topic string) string {
+	isTopic := func(id string) bool { return topic != "" && w.Run.IsSameChoice(topic, id) }
+	switch {
+	case !hasFigure(c):
 		return ""
-	}
-	isTopic := func(id string) bool {
-		return slices.ContainsFunc(topics, func(topic string) bool { return w.Run.IsSameChoice(topic, id) })
-	}
-	if isTopic(c.Baseline) && (!isTopic(c.Variant) || c.Verdict == stats.Worse) {
-		c = new(c.Inverse(""))
-	}
-	if len(topics) != 1 || !isTopic(c.Variant) {
+	case isTopic(c.Baseline):
+		return "With " + w.name(c.Variant) + ", " + w.predicate(c, "") + "."
+	case !isTopic(c.Variant):
 		return phrase.Capitalize(w.clause(c)) + "."
 	}
 	rival := w.name(c.Baseline)
@@ -71,7 +60,8 @@ func (w *writer) clause(c *answer.Comparison) string {
 	return "with " + subject + ", " + w.predicate(c, w.name(c.Baseline))
 }
 
-// predicate relates the metric of a comparison to that of a rival: "throughput is 41% lower than with greedy".
+// predicate relates the metric of a comparison to that of a rival: "throughput is 41% lower than with greedy". rival
+// is empty if it goes without saying.
 func (w *writer) predicate(c *answer.Comparison, rival string) string {
 	relation, conjunction := phrase.Relation(c)
 	relation = "is " + w.upTo(c) + relation
@@ -89,17 +79,11 @@ func (w *writer) predicate(c *answer.Comparison, rival string) string {
 		relation = fmt.Sprintf("may be up to %s lower or %s higher", percent(ratio.Lo), percent(ratio.Hi))
 		conjunction = "than"
 	}
-	text := fmt.Sprintf("%s %s %s with %s", quantityOf(c), relation, conjunction, rival)
-	return w.withLoad(phrase.Aside(text, trials), c)
-}
-
-// change formats a significant comparison for an aside: "-31%", or "2.0x p99 latency" unless it is by throughput.
-func (w *writer) change(c *answer.Comparison) string {
-	text := phrase.Delta(c.Ratio)
-	if !results.IsThroughput(c.Metric) || c.Ratio.DirectionOnly {
-		text += " " + quantityOf(c)
+	text := quantityOf(c) + " " + relation
+	if rival != "" {
+		text += " " + conjunction + " with " + rival
 	}
-	return phrase.Join(" ", text, phrase.Bound(c))
+	return w.withLoad(phrase.Aside(text, trials), c)
 }
 
 // upTo returns the words that precede the size of a change if the result combines several loads, because it then quotes
@@ -134,29 +118,17 @@ func (w *writer) values(ids []string) string {
 		if e, isMeasured := w.Variant(id).Stated(metric.Key); isMeasured {
 			value = phrase.WithUnit(metric, e)
 		}
-		clauses = append(clauses, phrase.Aside(value+" with "+w.name(id), changeOrVerdict(w.result.Row(id).Comparison)))
+		clauses = append(clauses, phrase.Aside(value+" with "+w.name(id), phrase.ChangeOrVerdict(w.result.Row(id).Comparison)))
 	}
 	return metric.Quantity + " is " + humanize.List(clauses)
-}
-
-// changeOrVerdict formats a change if it is significant or has no interval, and otherwise gives its verdict. It
-// returns "" if c is nil or has no ratio.
-func changeOrVerdict(c *answer.Comparison) string {
-	switch {
-	case !hasFigure(c):
-		return ""
-	case c.Significant():
-		return phrase.Delta(c.Ratio)
-	case !c.Ratio.HasInterval():
-		return phrase.Delta(c.Ratio) + ", " + phrase.Trials(c.Ratio)
-	}
-	return string(c.Verdict)
 }
 
 // Describe states a result whose variants are no alternatives: its deciding pair, or else the value of each.
 func Describe(r *report.Report, result *answer.Result) string {
 	if hasFigure(result.Pair) {
-		return stateComparison(r, result, result.Pair)
+		w := newWriter(r, result)
+		w.namer = newNamerAmong(r, []string{result.Pair.Variant, result.Pair.Baseline})
+		return w.figure(result.Pair, "")
 	}
 	working := xslices.Filter(result.Variants(), func(id string) bool { return result.Row(id).Advice != answer.Failed })
 	return phrase.Capitalize(newWriter(r, result).values(working)) + "."
@@ -175,7 +147,7 @@ func NameEach(r *report.Report, ids ...string) []string {
 // stateComparison words a comparison of two variants of a result as a sentence of its own. It returns "" if c is
 // nil or has no ratio.
 func stateComparison(r *report.Report, result *answer.Result, c *answer.Comparison) string {
-	return newWriter(r, result).figure(c)
+	return newWriter(r, result).figure(c, "")
 }
 
 // StateFurtherPairs words the comparisons of a result that its conclusion does not quote, although they matter:

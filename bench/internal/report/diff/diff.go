@@ -1,23 +1,26 @@
-// Package diff compares two recorded runs, which it calls A and B.
+// Package diff compares two recorded runs, which it calls A and B. It merges them into one, which then has the
+// analysis and the report of any other run.
 //
 // The repetitions of a run show the noise within that run, but not how far the machine has drifted since the other
 // one. So only simulated variants that did not depend on the machine get a verdict.
 package diff
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
 	"strings"
 
-	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/report/profiles"
 	"raftlab/bench/internal/results"
-	"raftlab/internal/humanize"
+	"raftlab/bench/internal/stats"
 	"raftlab/internal/printable"
+	"raftlab/internal/xslices"
 )
 
 // labels name the two sides. Every array of two in this package is in this order.
@@ -33,48 +36,66 @@ type Side struct {
 
 func (s Side) isOverview() bool { return s.Dir != s.Reports[0].Dir }
 
-// Digest returns what has changed from a to b, as a document for the terminal. The error is a
-// *results.UsageError, unless the sides have variants in common and only lack valid trials of them.
-func Digest(a, b Side, judge Judge) (doc.Document, error) {
+// Comparison holds the variants that two sides have in common.
+type Comparison struct {
+	sides [2]Side
+	pairs []pair // in the order of A
+}
+
+// Match finds the variants that a and b have in common. The error is a *results.UsageError, unless there are some,
+// and they only lack valid trials.
+func Match(a, b Side) (*Comparison, error) {
 	sides := [2]Side{a, b}
 	if err := validate(sides); err != nil {
-		return doc.Document{}, err
+		return nil, err
 	}
-	parts, err := match(sides)
+	pairs, err := match(sides)
 	if err != nil {
-		return doc.Document{}, err
+		return nil, err
 	}
-	pairs := slices.Concat(parts...)
 	if !slices.ContainsFunc(pairs, pair.worked) {
 		i := slices.IndexFunc(pairs[0].variants[:], func(v variant) bool { return !v.Worked() })
-		return doc.Document{}, fmt.Errorf("no variant has a result in both runs: %s has %s",
-			sides[i].Dir, pairs[0].variants[i].problem())
+		reason, _, _ := strings.Cut(pairs[0].variants[i].Error, "\n")
+		return nil, errors.New(phrase.Join(": ", "no variant has a result in both runs",
+			sides[i].Dir+" has no valid trial", reason))
 	}
+	return &Comparison{sides: sides, pairs: pairs}, nil
+}
 
-	d := doc.Document{Compact: true}
-	for i, s := range sides {
-		text := fmt.Sprintf("%s  %s · %s", labels[i], s.Dir, phrase.Time(s.Reports[0].Run.Started))
-		text = phrase.Join(" · ", text, results.SimulationOf(s.Reports[0].Run).Note())
-		d.Preface = append(d.Preface, doc.Paragraph{Text: text})
+// Sections returns what the report of the merged run cannot know: what else sets the sides apart, how to get a
+// verdict, and how to compare their profiles.
+func (c *Comparison) Sections() []doc.Section {
+	sections := []doc.Section{{Blocks: doc.Paragraphs(missingVerdicts(c.pairs))}, c.differencesSection()}
+	if len(c.pairs) == 1 {
+		sections = append(sections, stageSections(c.pairs[0])...)
 	}
-	d.Sections = append(d.Sections, differencesSection(pairs))
-	for _, part := range parts {
-		d.Sections = append(d.Sections, changesSection(part, commonDifferences(pairs)))
-		if len(part) == 1 {
-			d.Sections = append(d.Sections, stageSections(part[0])...)
-		}
+	if slices.ContainsFunc(c.pairs, pair.isInRealTime) {
+		sections = append(sections, profilesSection(c.pairs))
 	}
-	notes := slices.Concat(caveats(a, 0, pairs), caveats(b, 1, pairs))
-	notes = append(notes, verdicts(pairs, judge), doc.Paragraph{Text: missingVerdicts(pairs)})
-	d.Sections = append(d.Sections, doc.Section{Blocks: notes})
-	if slices.ContainsFunc(pairs, pair.isInRealTime) {
-		d.Sections = append(d.Sections, profilesSection(pairs))
+	return sections
+}
+
+// mayDrift reports whether a change in the machine's speed may have set the variants apart.
+func (p pair) mayDrift() bool { return slices.ContainsFunc(p.variants[:], variant.dependsOnMachine) }
+
+// missingVerdicts says how to get a verdict if some pairs may have drifted, and otherwise returns "".
+func missingVerdicts(pairs []pair) string {
+	const drift = "A machine's speed changes between runs. For a verdict, "
+	isHosted := func(p pair) bool { return p.variants[0].Variant.Hosted && p.variants[1].Variant.Hosted }
+	switch drifting := xslices.Filter(pairs, pair.mayDrift); {
+	case slices.ContainsFunc(drifting, isHosted): // one run cannot have two builds of the program
+		return fmt.Sprintf(drift+"run both with --topology simulated --cores 0 --repetitions %d.", stats.MinRepetitions)
+	case len(drifting) > 0:
+		return drift + "compare within one run, with --vary."
 	}
-	return d, nil
+	return ""
 }
 
 func (v variant) dependsOnMachine() bool {
-	return slices.Contains(v.report.Run.MachineDependentVariants(), v.Variant.ID)
+	run := v.report.Run
+	return slices.ContainsFunc(run.TrialsOf(v.Variant.ID, results.TrialMeasured), func(t *results.Trial) bool {
+		return v.Variant.DependsOnMachine(t, run.Experiment.Metric)
+	})
 }
 
 func (p pair) isInRealTime() bool {
@@ -90,45 +111,19 @@ func validate(sides [2]Side) error {
 	return nil
 }
 
-// problem says what has gone wrong with a variant, as the object of "has", or returns "".
-func (v variant) problem() string {
-	reason, _, _ := strings.Cut(v.Error, "\n")
-	switch {
-	case v.Failed:
-		return phrase.Join(": ", "failed", reason)
-	case v.NotDurable:
-		return "puts that are " + answer.StatusNotDurable
-	case v.Trials == 0:
-		return phrase.Join(": ", "no valid trial", reason)
-	case v.OutOfClients:
-		return "a load that is " + answer.StatusOutOfClients
-	case v.Overloaded:
-		return "an " + answer.StatusOverloaded + " cluster"
-	case reason != "":
-		return "a trial that was excluded: " + reason
-	case v.Errors > 0:
-		return humanize.Plural(int(v.Errors), "failed operation")
-	}
-	return ""
-}
-
 // profilesSection has a command for each variant that both sides have profiled in the same way.
 func profilesSection(pairs []pair) doc.Section {
-	var commands []doc.Block
+	var commands doc.Commands
 	for _, p := range pairs {
 		a, sharedA := p.variants[0].profile()
 		b, sharedB := p.variants[1].profile()
 		if a == "" || b == "" || sharedA != sharedB {
 			continue
 		}
-		line := fmt.Sprintf("%s -diff_base \\\n  %s \\\n  %s",
-			profiles.PprofViewer, printable.ShellQuote(a), printable.ShellQuote(b))
-		commands = append(commands, doc.Paragraph{Text: p.name}, doc.Code(line))
+		line := fmt.Sprintf("%s -diff_base %s %s", profiles.PprofViewer, printable.ShellQuote(a), printable.ShellQuote(b))
+		commands.Items = append(commands.Items, doc.Command{Purpose: cmp.Or(p.name, "Profile"), Line: line, Local: true})
 	}
-	if commands == nil {
-		return doc.Section{Attached: true, Blocks: doc.Paragraphs("The runs have no CPU profiles that can be compared.")}
-	}
-	return doc.Section{Title: "Change in the CPU profile, per operation", Blocks: commands}
+	return doc.Section{Title: "Change in the CPU profile, per operation", Blocks: []doc.Block{commands}}
 }
 
 // profile returns the path of the CPU profile of the variant's leader, or "", and whether it also covers

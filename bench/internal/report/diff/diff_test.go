@@ -11,8 +11,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/analysis/judge"
+	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/page"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/warning"
 	"raftlab/bench/internal/study/all"
@@ -47,10 +48,21 @@ func side(dir string, runs ...*results.Run) Side {
 	return s
 }
 
+// compare returns the report of two sides, as the command builds it.
+func compare(t *testing.T, a, b Side, maxRegression float64) *report.Report {
+	t.Helper()
+	c, err := Match(a, b)
+	require.NoError(t, err)
+	run := c.Merge(maxRegression)
+	require.NoError(t, run.Validate())
+	r := all.NewReport("", run)
+	r.Findings.Sections = c.Sections()
+	return r
+}
+
 func text(t *testing.T, a, b Side) string {
 	t.Helper()
-	d, err := Digest(a, b, judge.Across)
-	require.NoError(t, err)
+	d := page.Digest(compare(t, a, b, 0))
 	texttest.CheckNarrow(t, d)
 	return d.Text()
 }
@@ -102,7 +114,7 @@ func TestOverviews(t *testing.T) {
 	first.Variants[2].Config["storage"] = "wal"
 	second := newRun("second", 25, 1)
 	second.Complete = false
-	second.BackgroundCPU = 0.4
+	second.Warnings.Add(warning.BusyMachine.New("share", "40%"))
 	second.Variants[0].Config["value-size"] = "1KiB"
 	golden.Check(t, "testdata/overviews.txt", text(t, a, side("b", first, second)))
 }
@@ -110,11 +122,11 @@ func TestOverviews(t *testing.T) {
 func TestOtherExperimentsMatchByWorkload(t *testing.T) {
 	overview := side("a", newRun("first", 1000, 1, 2), newRun("second", 1000, 4, 8))
 	run := newRun("load", 1000, 8)
-	assert.Contains(t, text(t, overview, side("b", run)), "Changes in second and load   clients=8")
+	assert.Contains(t, text(t, overview, side("b", run)), "clients=8")
 	assert.Contains(t, text(t, side("b", run), overview), "A has no counterpart for 3 of the 4 variants of B")
 
 	run.Variants[0].Config["value-size"] = "1KiB"
-	_, err := Digest(overview, side("b", run), judge.Across)
+	_, err := Match(overview, side("b", run))
 	assert.EqualError(t, err, "a and b have no variant in common; the closest two differ in value-size (256 B → 1KiB)")
 }
 
@@ -126,10 +138,10 @@ func TestUnusableValuesHaveNoChange(t *testing.T) {
 	trial.CensoredMetrics = []string{results.MetricP50}
 	trial.Processes = nil
 	got := strings.Join(strings.Fields(text(t, a, side("b", run))), " ")
-	assert.Regexp(t, `at least 1 ms – .* p99 \S+ ms failed – .* CPU/op \S+ ms – – .* allocs/op 240 – –`, got)
+	assert.Regexp(t, ` B .* failed – – `, got)
 
 	trial.Superseded = true
-	_, err := Digest(a, side("b", run), judge.Across)
+	_, err := Match(a, side("b", run))
 	assert.EqualError(t, err, "no variant has a result in both runs: b has no valid trial")
 }
 
@@ -168,26 +180,15 @@ func TestMetricsOfEitherReportAreCompared(t *testing.T) {
 		b.Trials[0].DowntimeNs = 2e9
 		b.Trials[0].CatchUpS = 3
 		got := text(t, side("a", a), side("b", b))
-		for _, want := range []string{"downtime", "100.0x", "catch-up"} {
+		for _, want := range []string{"downtime", "20 ms", "2 s", "catch-up"} {
 			assert.Contains(t, got, want)
 		}
 	}
 }
 
-// The change is that of the printed totals, although the runs have the same errors per trial.
-func TestChangeInErrors(t *testing.T) {
-	a := newRun("load", 1000, 16)
-	a.Trials[0].Errors = 100
-	b := newRun("load", 1000, 16)
-	b.Trials = []results.Trial{a.Trials[0], a.Trials[0]}
-	b.Trials[1].Repetition = 2
-	assert.Regexp(t, `errors +100 +200 +2\.0x`, text(t, side("a", a), side("b", b)))
-}
-
 func TestMachineMattersToASimulationWithABusyCPU(t *testing.T) {
 	for busy, matters := range map[float64]bool{0.1: false, 0.9: true} {
 		run := newRun("load", 1000, 16)
-		run.BackgroundCPU = 0.5
 		run.Variants[0].Config["topology"] = "simulated"
 		run.Variants[0].Config["cores"] = "2"
 		cpu := results.Resource{Kind: results.ResourceNodeCPU, Node: 1}
@@ -195,7 +196,6 @@ func TestMachineMattersToASimulationWithABusyCPU(t *testing.T) {
 
 		got := text(t, side("a", run), side("b", run))
 		assert.Equal(t, matters, strings.Contains(got, "speed changes between runs"), got)
-		assert.Equal(t, matters, strings.Contains(got, "Other programs"), got)
 		assert.NotContains(t, got, "profiles")
 	}
 }
@@ -228,21 +228,59 @@ func TestTwoBuildsOfAProgram(t *testing.T) {
 		opsPerS     float64
 		repetitions int
 		cores, want string
+		gate        answer.GateStatus
 	}{
-		"slower":          {opsPerS: 500, repetitions: 4, cores: "0", want: "=> B lowers throughput by"},
-		"equivalent":      {opsPerS: 1000, repetitions: 10, cores: "0", want: "=> The throughput of B is equivalent"},
-		"few repetitions": {opsPerS: 500, repetitions: 3, cores: "0", want: "run both with --repetitions 4."},
-		"limited by CPU":  {opsPerS: 500, repetitions: 4, cores: "2", want: "run both with --topology simulated --cores 0"},
+		"slower": {
+			opsPerS: 500, repetitions: 4, cores: "0", want: "% lower than with A.", gate: answer.GateRegression,
+		},
+		"equivalent": {
+			opsPerS: 1000, repetitions: 10, cores: "0", want: "throughput is within", gate: answer.GatePassed,
+		},
+		"few repetitions": {
+			opsPerS: 500, repetitions: 3, cores: "0", want: "than with A (3 trials).", gate: answer.GateInconclusive,
+		},
+		"limited by CPU": {
+			opsPerS: 500, repetitions: 4, cores: "2", want: "run both with --topology simulated --cores 0",
+			gate: answer.GateInconclusive,
+		},
+		"limited by CPU, and equal": {
+			opsPerS: 1000, repetitions: 10, cores: "2", want: "than with A (10 trials).", gate: answer.GateInconclusive,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			a := buildOf("aa", 1000, tt.repetitions, tt.cores)
 			b := buildOf("bbb", tt.opsPerS, tt.repetitions, tt.cores)
 			got := strings.Join(strings.Fields(text(t, a, b)), " ")
 			assert.Contains(t, got, tt.want)
-			assert.Equal(t, strings.HasPrefix(tt.want, "=>"), strings.Contains(got, "=>"), got)
 			assert.Contains(t, got, "program's SHA-256 aa bbb")
 			assert.NotContains(t, got, "uncommitted")
 			assert.NotContains(t, got, "--vary")
+
+			assert.Equal(t, tt.gate, compare(t, a, b, 0.1).Answer.Gate.Status)
+			for _, limit := range []float64{0, 0.1} {
+				c := compare(t, a, b, limit).ComparisonOf("v02")
+				assert.Equal(t, tt.gate != answer.GateInconclusive, c.HasEvidence(), limit)
+			}
 		})
 	}
+}
+
+// No change in the machine explains a lost write.
+func TestBrokenBuildIsARegressionOnAnyMachine(t *testing.T) {
+	a, b := buildOf("aa", 1000, 4, "2"), buildOf("bbb", 1000, 4, "2")
+	b.Reports[0].Run.Trials[0].Violations = []string{"key k1 was lost"}
+	assert.Equal(t, answer.GateRegression, compare(t, a, b, 0.1).Answer.Gate.Status)
+}
+
+// A condition in which the sides differ must not be stated for both.
+func TestConditionsAreThoseOfBothSides(t *testing.T) {
+	a, b := newRun("load", 1000, 16), newRun("load", 1000, 16)
+	for run, batching := range map[*results.Run]string{a: "greedy", b: "none"} {
+		run.Experiment.Explicit = map[string]string{"batching": batching, "conns": "2"}
+		maps.Copy(run.Variants[0].Config, run.Experiment.Explicit)
+	}
+	got := text(t, side("a", a), side("b", b))
+	assert.Contains(t, got, "conns=2")
+	assert.NotContains(t, got, "batching=")
+	assert.Regexp(t, `batching +greedy +none`, got)
 }

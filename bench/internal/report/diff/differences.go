@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
 	"strconv"
 
@@ -98,25 +99,33 @@ func commonDifferences(pairs []pair) []difference {
 	return common
 }
 
-// describeOthers lists the differences that have not been shown yet. It returns "" if there are none.
-func describeOthers(all, shown []difference) string {
-	others := xslices.Without(all, shown...)
-	return humanize.List(formatDifferences(others))
-}
-
-// differencesSection shows the differences that all pairs have. The others are next to their results.
-func differencesSection(pairs []pair) doc.Section {
+// differencesSection names the sides, and shows the differences that all pairs have. Its notes have the others.
+func (c *Comparison) differencesSection() doc.Section {
+	pairs := c.pairs
 	table := doc.Table{Columns: doc.TextColumns("", labels[0], labels[1])}
-	for _, d := range commonDifferences(pairs) {
+	table.AddRow("run", filepath.Base(c.sides[0].Dir), filepath.Base(c.sides[1].Dir))
+	table.AddRow("started", phrase.Time(c.sides[0].Reports[0].Run.Started), phrase.Time(c.sides[1].Reports[0].Run.Started))
+	common := commonDifferences(pairs)
+	for _, d := range common {
 		table.AddRow(d.name, d.a, d.b)
+	}
+	for _, p := range pairs {
+		if others := xslices.Without(p.differences(), common...); len(others) > 0 {
+			subject := cmp.Or(p.name, filepath.Base(p.variants[0].report.Dir))
+			table.Notes = append(table.Notes, subject+" also differs in "+humanize.List(formatDifferences(others))+".")
+		}
 	}
 	for i, label := range labels {
 		if settings := exclusiveSettings(pairs, i); len(settings) > 0 {
 			table.Notes = append(table.Notes,
 				fmt.Sprintf("Only %s has recorded %s.", label, humanize.ShortList(settings, phrase.MaxNamed)))
 		}
+		if total := len(c.sides[i].variants()); total > len(pairs) {
+			table.Notes = append(table.Notes, fmt.Sprintf("%s has no counterpart for %d of the %d variants of %s.",
+				labels[1-i], total-len(pairs), total, label))
+		}
 	}
-	if table.Notes == nil && !slices.ContainsFunc(pairs, func(p pair) bool { return len(p.differences()) > 0 }) {
+	if table.Notes == nil && len(common) == 0 {
 		table.Notes = []string{"The recorded settings, options, build and machine are the same."}
 	}
 	isUnidentified := func(v variant) bool {

@@ -141,61 +141,60 @@ func newPair(a, b variant, sameExperiment bool) pair {
 	return p
 }
 
-// candidates returns every combination of a variant of A with one of B, except across the parts of two
-// overviews.
-func candidates(sides [2]Side) []pair {
-	as := sides[0].variants()
-	bs := sides[1].variants()
+// match gives each variant at most one counterpart, starting with those that are most alike. It returns the pairs in
+// the order of A.
+func match(sides [2]Side) ([]pair, error) {
+	as, bs := sides[0].variants(), sides[1].variants()
 	areOverviews := sides[0].isOverview() && sides[1].isOverview()
 	areSingle := len(as) == 1 && len(bs) == 1
+	isSameExperiment := func(a, b variant) bool {
+		if areOverviews {
+			return filepath.Base(a.report.Dir) == filepath.Base(b.report.Dir)
+		}
+		return areSingle || a.report.Run.Experiment.Name == b.report.Run.Experiment.Name
+	}
 
-	var all []pair
+	pairs := map[variant]pair{} // by either variant
+	var closest []difference
+	// pairUp chooses among the combinations of the remaining variants that a function admits.
+	pairUp := func(admits func(a, b variant) bool) {
+		isFree := func(v variant) bool { return pairs[v].variants[0].report == nil }
+		var candidates []pair
+		for _, a := range xslices.Filter(as, isFree) {
+			for _, b := range bs {
+				if admits(a, b) && isFree(b) {
+					candidates = append(candidates, newPair(a, b, isSameExperiment(a, b)))
+				}
+			}
+		}
+		slices.SortStableFunc(candidates, func(p, q pair) int {
+			return cmp.Or(cmp.Compare(len(p.obstacles), len(q.obstacles)), cmp.Compare(len(p.settings), len(q.settings)))
+		})
+		if len(candidates) > 0 {
+			closest = candidates[0].obstacles
+		}
+		for _, p := range candidates {
+			if isFree(p.variants[0]) && isFree(p.variants[1]) && len(p.obstacles) == 0 {
+				pairs[p.variants[0]], pairs[p.variants[1]] = p, p
+			}
+		}
+	}
+	// Comparing all settings of all combinations is slow, and most variants have a namesake.
+	pairUp(func(a, b variant) bool { return a.Variant.Name == b.Variant.Name && isSameExperiment(a, b) })
+	pairUp(func(a, b variant) bool { return !areOverviews || isSameExperiment(a, b) })
+
+	var ordered []pair
 	for _, a := range as {
-		for _, b := range bs {
-			if areOverviews && filepath.Base(a.report.Dir) != filepath.Base(b.report.Dir) {
-				continue
-			}
-			sameExperiment := a.report.Run.Experiment.Name == b.report.Run.Experiment.Name
-			all = append(all, newPair(a, b, sameExperiment || areOverviews || areSingle))
+		if p, ok := pairs[a]; ok {
+			ordered = append(ordered, p)
 		}
 	}
-	return all
-}
-
-// match gives each variant at most one counterpart, starting with those that are most alike. It returns
-// the pairs in the order of A, grouped by their runs.
-func match(sides [2]Side) ([][]pair, error) {
-	all := candidates(sides)
-	byLikeness := slices.SortedStableFunc(slices.Values(all), func(p, q pair) int {
-		return cmp.Or(cmp.Compare(len(p.obstacles), len(q.obstacles)), cmp.Compare(len(p.settings), len(q.settings)))
-	})
-	counterparts := map[variant]variant{}
-	for _, p := range byLikeness {
-		_, hasA := counterparts[p.variants[0]]
-		_, hasB := counterparts[p.variants[1]]
-		if !hasA && !hasB && len(p.obstacles) == 0 {
-			counterparts[p.variants[0]] = p.variants[1]
-			counterparts[p.variants[1]] = p.variants[0]
+	if len(ordered) == 0 {
+		hint := ""
+		if len(closest) > 0 {
+			hint = "; the closest two differ in " + humanize.List(formatDifferences(closest))
 		}
+		return nil, results.Usagef("%s and %s have no variant in common%s", sides[0].Dir, sides[1].Dir, hint)
 	}
-	if len(counterparts) == 0 {
-		var closest string
-		if len(all) > 0 {
-			closest = "; the closest two differ in " + humanize.List(formatDifferences(byLikeness[0].obstacles))
-		}
-		return nil, results.Usagef("%s and %s have no variant in common%s", sides[0].Dir, sides[1].Dir, closest)
-	}
-
-	var parts [][]pair
-	for _, a := range sides[0].Reports {
-		for _, b := range sides[1].Reports {
-			part := xslices.Filter(all, func(p pair) bool {
-				return p.variants[0].report == a && p.variants[1].report == b && counterparts[p.variants[0]] == p.variants[1]
-			})
-			if len(part) > 0 {
-				parts = append(parts, part)
-			}
-		}
-	}
-	return parts, nil
+	return ordered, nil
 }

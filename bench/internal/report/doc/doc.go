@@ -55,7 +55,7 @@ const (
 
 // Section is a list of blocks under a heading. It is a [Block] itself, so sections can be nested.
 type Section struct {
-	// ID identifies the section for [Select], and is the anchor of its heading on a page.
+	// ID identifies the section, and is the anchor of its heading on a page.
 	ID    string
 	Title string
 	// Subtitle follows the title, with less emphasis.
@@ -75,19 +75,6 @@ func InBrief(blocks ...Block) Section { return Section{Detail: Brief, Attached: 
 
 // InFull restricts some blocks of a section to the full form.
 func InFull(blocks ...Block) Section { return Section{Detail: Full, Attached: true, Blocks: blocks} }
-
-// Select returns the sections that have the given IDs, in the order of the IDs.
-func Select(sections []Section, ids ...string) []Section {
-	var selected []Section
-	for _, id := range ids {
-		for _, s := range sections {
-			if s.ID == id {
-				selected = append(selected, s)
-			}
-		}
-	}
-	return selected
-}
 
 // First returns the first block of type B in some sections or their subsections that has something
 // to show. It reports whether there is one.

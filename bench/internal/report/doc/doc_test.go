@@ -28,7 +28,6 @@ func everyBlock(s func(string) string) Document {
 	table := Table{
 		Title:   s("Throughput"),
 		Columns: []Column{{Heading: s("variant")}, {Heading: s("ops/s"), Numeric: true}, {Heading: s("verdict")}},
-		Groups:  []ColumnGroup{{First: 1, Heading: s("loopback")}},
 		Rows: [][]string{
 			{s("small values")},
 			{s("tls=off"), s("31k"), s("baseline")},
@@ -36,18 +35,16 @@ func everyBlock(s func(string) string) Document {
 		},
 		Notes: []string{s("A note below the table.")},
 	}
-	variants := ExpandableTable{
-		Subject:   s("variant"),
-		PlotTitle: s("throughput"),
-		Columns:   []Column{{Heading: s("p99"), Hint: s("99th percentile"), Numeric: true}},
-		Groups: []RowGroup{{Title: s("clients=1"), Axis: "<svg></svg>", Rows: []Row{{
-			ID:        s("v01"),
-			Name:      s("tls=off"),
-			Remark:    s("the default"),
-			Highlight: s("the best"),
-			Cells:     []Cell{{Text: s("2 ms"), Range: s("1–3"), Tone: Bad}},
-			Details:   Paragraphs(s("The details of a row.")),
-		}}}},
+	variants := Table{
+		Columns: []Column{
+			{Heading: s("variant")}, {Heading: s("p99"), Hint: s("99th percentile"), Numeric: true},
+			{Heading: s("advice"), IsVerdict: true},
+		},
+		Rows: [][]string{{s("tls=off"), s("2 ms"), s("use")}, {s("tls=on"), s("3 ms"), ""}},
+		Extras: map[int]RowExtras{
+			0: {ID: s("v01"), Tone: Better, Details: Paragraphs(s("The details of a row."))},
+			1: {Link: s("#part")},
+		},
 	}
 	return Document{
 		Name:    s("name"),

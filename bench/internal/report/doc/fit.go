@@ -15,27 +15,27 @@ const (
 	proseWidth = 32
 )
 
-// FitsTerminal reports whether [TextWidth] has room for all columns but the [Redundant] ones.
-func (t Table) FitsTerminal() bool {
-	return t.keep(func(i int) bool { return t.Columns[i].Priority != Redundant }).need() <= TextWidth-len(indent)
-}
+// FitsTerminal reports whether [TextWidth] has room for all columns.
+func (t Table) FitsTerminal() bool { return t.need() <= TextWidth-len(indent) }
 
 // fit returns the table as it is shown in room characters. It goes only as far as necessary: it
-// shortens or drops the bars, drops columns by their priority, counts on text to wrap, and at last
+// drops columns by their priority, shortens or drops the bars, counts on text to wrap, and at last
 // moves columns to further tables, which repeat the names of the rows.
 func (t Table) fit(room int) []Table {
-	for i := len(t.Columns) - 1; i >= 0 && t.need() > room; i-- {
-		if t.hasBars(i) {
-			t = t.shortenBars(i, t.need()-room)
-		}
-	}
-	for priority := Redundant; priority < Essential; priority++ {
+	drop := func(priority Priority) {
 		for i := len(t.Columns) - 1; i >= 0 && t.need() > room; i-- {
 			if t.Columns[i].Priority == priority {
 				t = t.Without(i)
 			}
 		}
 	}
+	drop(Minor)
+	for i := len(t.Columns) - 1; i >= 0 && t.need() > room; i-- {
+		if t.hasBars(i) {
+			t = t.shortenBars(i, t.need()-room)
+		}
+	}
+	drop(Useful)
 	return t.split(room)
 }
 
@@ -118,7 +118,7 @@ func (t Table) wrappedWidths(room int) []int {
 // would take most of a line.
 func (t Table) longestWord(column int) int {
 	longest := 0
-	for _, row := range append(t.headingRows(), t.Rows...) {
+	for _, row := range t.withHeadings() {
 		if column < len(row) && !IsSubheading(row) {
 			for _, word := range wrap.Words(row[column]) {
 				longest = max(longest, width(word))
@@ -145,14 +145,6 @@ func (t Table) keep(isWanted func(column int) bool) Table {
 	for i, row := range t.Rows {
 		if !IsSubheading(row) {
 			kept.Rows[i] = pick(row, isWanted)
-		}
-	}
-	kept.Groups = nil
-	end := len(kept.Columns)
-	for _, group := range slices.Backward(t.Groups) {
-		if group.First = len(pick(t.Columns[:group.First], isWanted)); group.First < end {
-			kept.Groups = slices.Insert(kept.Groups, 0, group)
-			end = group.First
 		}
 	}
 	return kept

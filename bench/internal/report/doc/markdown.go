@@ -182,8 +182,6 @@ func (m *markdown) block(b Block, level int) {
 		m.code(string(b))
 	case Table:
 		m.table(b, level)
-	case ExpandableTable:
-		m.table(b.plain(), level)
 	case Charts:
 		for _, figure := range b {
 			title, takeaway := figure.Summary()
@@ -253,7 +251,7 @@ func (m *markdown) table(t Table, level int) {
 			}
 			return cells
 		}
-		lines := []string{formatRow(escapeRow(t.qualifiedHeadings())), formatRow(alignments)}
+		lines := []string{formatRow(escapeRow(t.Headings())), formatRow(alignments)}
 		for _, row := range t.Rows {
 			if !IsSubheading(row) {
 				lines = append(lines, formatRow(escapeRow(row)))
@@ -266,15 +264,6 @@ func (m *markdown) table(t Table, level int) {
 		m.add(lines...)
 	}
 	m.blocks(Paragraphs(t.Notes...), level)
-}
-
-// qualifiedHeadings returns the headings, of which the first of each group also names that group.
-func (t Table) qualifiedHeadings() []string {
-	headings := t.Headings()
-	for _, group := range t.Groups {
-		headings[group.First] = join(": ", group.Heading, headings[group.First])
-	}
-	return headings
 }
 
 // markupEscaper escapes the characters that would start markup. Brackets are common in intervals,

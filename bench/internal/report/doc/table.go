@@ -1,8 +1,6 @@
 package doc
 
 import (
-	"cmp"
-	"html/template"
 	"math"
 	"slices"
 )
@@ -14,10 +12,11 @@ const Missing = "–"
 type Table struct {
 	Title   string
 	Columns []Column
-	Groups  []ColumnGroup // shown only in the terminal
 	// Rows have a cell for each column. A row with a single cell is a subheading for those below it.
 	Rows  [][]string
 	Notes []string // each is shown on its own line below the table
+	// Extras has what only a page shows of some rows, by their index.
+	Extras map[int]RowExtras
 	// Wrap lets a page break the headings and the first column anywhere, as long identifiers need.
 	Wrap bool
 }
@@ -29,9 +28,7 @@ type Column struct {
 	Heading string
 	// Numeric columns are aligned right.
 	Numeric bool
-	// Stacked, if not nil, has the parts of the heading, which the terminal shows one below the other.
-	Stacked []string
-	// Hint explains the heading of an [ExpandableTable] in a tooltip.
+	// Hint explains the heading in a tooltip.
 	Hint string
 	// Priority says whether a terminal may drop the column.
 	Priority Priority
@@ -40,22 +37,26 @@ type Column struct {
 	IsVerdict bool
 }
 
-// Priority orders the columns that a terminal drops if a table is too wide. Bars go first, and then
-// the columns of the lowest priority, from the right. The other formats show all columns.
+// Priority orders the columns that a terminal drops if a table is too wide. Those of the lowest priority go
+// first, from the right, and bars go before the useful ones. The other formats show all columns.
 type Priority int
 
 // The priorities. The zero Priority is Essential.
 const (
-	Redundant Priority = iota - 3 // another column says much the same
-	Minor                         // background
+	Minor     Priority = iota - 2 // background
 	Useful                        // helps to explain the result
 	Essential                     // never dropped
 )
 
-// ColumnGroup is a heading above several columns. It extends to the next group.
-type ColumnGroup struct {
-	First   int // index of its first column
-	Heading string
+// RowExtras is what a page adds to a row of a [Table].
+type RowExtras struct {
+	// Tone is that of the row's verdict. A row with [Better] is highlighted.
+	Tone Tone
+	// Link is the URL to which the name of the row leads.
+	Link string
+	// Details are shown when the reader expands the row. A link to ID does that too.
+	Details []Block
+	ID      string
 }
 
 // TextColumns returns left-aligned columns.
@@ -156,62 +157,4 @@ func barLength(cell string) float64 {
 // hasBars reports whether any cell of a column is a [Bar].
 func (t Table) hasBars(column int) bool {
 	return slices.ContainsFunc(t.Rows, func(row []string) bool { return column < len(row) && barLength(row[column]) > 0 })
-}
-
-// ExpandableTable is a table of named rows, each of which expands to its details on a page. The
-// other formats show only the names and the values.
-type ExpandableTable struct {
-	// Subject says what a row is, in the singular. It is the heading above the names.
-	Subject string
-	// PlotTitle is the heading above the plots. If it is empty, the table has none.
-	PlotTitle string
-	Columns   []Column
-	Groups    []RowGroup
-}
-
-func (t ExpandableTable) isEmpty(Detail) bool { return len(t.Groups) == 0 }
-
-// RowGroup holds rows whose plots share an axis.
-type RowGroup struct {
-	Title string
-	Axis  template.HTML
-	Rows  []Row
-}
-
-// Row is a row of an [ExpandableTable].
-type Row struct {
-	ID     string // the anchor of a link that expands the row
-	Name   string
-	Remark string // in small type, below the name
-	// Highlight, if not empty, sets the row off, and tells screen readers why.
-	Highlight string
-	Plot      template.HTML
-	Cells     []Cell // one for each column
-	Details   []Block
-}
-
-// Cell is a value with its interval.
-type Cell struct {
-	Text  string // empty if there is no value
-	Range string
-	Tone  Tone
-	Prose bool // whether Text is a phrase that may wrap
-}
-
-// plain returns the table without its plots and details.
-func (t ExpandableTable) plain() Table {
-	plain := Table{Columns: append(TextColumns(t.Subject), t.Columns...)}
-	for _, group := range t.Groups {
-		if group.Title != "" {
-			plain.AddRow(group.Title)
-		}
-		for _, row := range group.Rows {
-			cells := []string{row.Name}
-			for _, c := range row.Cells {
-				cells = append(cells, join(" ", cmp.Or(c.Text, Missing), c.Range))
-			}
-			plain.AddRow(cells...)
-		}
-	}
-	return plain
 }

@@ -26,6 +26,8 @@ const (
 	subtitleGap = "   "
 	// columnGap is the number of spaces before each column of a table.
 	columnGap = 2
+	// maxHeadingWidth is the width at which a heading wraps, unless the cells of its column are wider.
+	maxHeadingWidth = 34
 	// minCompactLabelWidth keeps the commands of a compact document in the same column.
 	minCompactLabelWidth = 7
 	// alignedNameWidth keeps the values of all Aligned properties in the same column.
@@ -172,8 +174,6 @@ func (t *terminal) block(b Block) {
 		}
 	case Table:
 		t.table(b)
-	case ExpandableTable:
-		t.table(b.plain())
 	case Charts:
 		for _, figure := range b {
 			title, takeaway := figure.Summary()
@@ -231,8 +231,7 @@ func (t *terminal) table(table Table) {
 				t.line("")
 			}
 			widths := part.wrappedWidths(room)
-			t.columnGroups(part.Groups, widths)
-			for _, row := range append(part.headingRows(), part.Rows...) {
+			for _, row := range part.withHeadings() {
 				t.row(row, part.Columns, widths)
 			}
 		}
@@ -240,22 +239,6 @@ func (t *terminal) table(table Table) {
 	for _, note := range table.Notes {
 		t.paragraph("", note)
 	}
-}
-
-func (t *terminal) columnGroups(groups []ColumnGroup, widths []int) {
-	if len(groups) == 0 {
-		return
-	}
-	var line strings.Builder
-	line.WriteString(t.margin)
-	for _, group := range groups {
-		start := len(t.margin) + columnGap
-		for _, w := range widths[:group.First] {
-			start += w + columnGap
-		}
-		line.WriteString(spaces(max(columnGap, start-width(line.String()))) + printable.Line(group.Heading))
-	}
-	t.line(line.String())
 }
 
 // row writes one aligned row. Text wraps within its column. After a word that is too long for that,
@@ -296,29 +279,16 @@ func (t *terminal) row(cells []string, columns []Column, widths []int) {
 	}
 }
 
-// headingRows returns the headings as the terminal shows them, aligned at the bottom.
-func (t Table) headingRows() [][]string {
-	height := 1
-	for _, c := range t.Columns {
-		height = max(height, len(c.Stacked))
-	}
-	rows := make([][]string, height)
-	for _, c := range t.Columns {
-		parts := c.Stacked
-		if len(parts) == 0 {
-			parts = []string{c.Heading}
-		}
-		for i, part := range append(make([]string, height-len(parts)), parts...) {
-			rows[i] = append(rows[i], part)
-		}
-	}
-	return rows
-}
+// withHeadings returns the rows, after one with the headings.
+func (t Table) withHeadings() [][]string { return append([][]string{t.Headings()}, t.Rows...) }
 
 // widths returns the width of each column in characters. A subheading may span several columns.
 func (t Table) widths() []int {
 	widths := make([]int, len(t.Columns))
-	for _, row := range append(t.headingRows(), t.Rows...) {
+	for i, c := range t.Columns {
+		widths[i] = min(width(c.Heading), max(maxHeadingWidth, t.longestWord(i)))
+	}
+	for _, row := range t.Rows {
 		if IsSubheading(row) {
 			continue
 		}

@@ -29,14 +29,6 @@ func TestLongCommandContinues(t *testing.T) {
 	assert.Equal(t, "  Open  go tool \\\n    "+path+"x\n", command(path+"x"))
 }
 
-func TestStackedHeadings(t *testing.T) {
-	table := Table{
-		Columns: []Column{{Heading: "store"}, {Stacked: []string{"op=put", "clients=1"}, Numeric: true}},
-		Rows:    [][]string{{"etcd", "2k"}},
-	}
-	assert.Equal(t, "              op=put\n    store  clients=1\n    etcd          2k\n", text(table))
-}
-
 func TestCompactLayout(t *testing.T) {
 	table := Table{Title: "256 B", Columns: NumberColumns("a", "b"), Rows: [][]string{{"1", "2"}}, Notes: []string{"note"}}
 	d := Document{Compact: true, Sections: []Section{
@@ -63,9 +55,9 @@ func TestFit(t *testing.T) {
 	table.SetPriority(Useful, "CPU")
 	for room, want := range map[int]string{
 		74: "name rate bar p50 CPU p99",
-		70: "name rate bar p50 CPU p99",
-		69: "name rate p50 CPU p99",
-		59: "name rate CPU p99",
+		73: "name rate bar CPU p99",
+		64: "name rate bar CPU p99",
+		63: "name rate CPU p99",
 		53: "name rate p99",
 		34: "name rate p99",
 		33: "name rate; name p99",

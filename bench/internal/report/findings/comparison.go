@@ -7,7 +7,6 @@ import (
 	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/advice"
-	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/report/plot"
 	"raftlab/bench/internal/results"
@@ -18,7 +17,7 @@ import (
 
 // OfComparison words the run of a comparison.
 func OfComparison(r *report.Report) report.Findings {
-	f := newFindings(r, func(result *answer.Result) string { return Conclude(r, result) })
+	f := newFindings(r)
 	f.Stats = comparisonStats(r)
 	f.Chart = plot.LoadSweep(r)
 	f.Repetitions = suggestRepetitions(r)
@@ -29,21 +28,17 @@ func OfComparison(r *report.Report) report.Findings {
 		f.Headline = phrase.Join(" ", text, advice.ExplainSnapshots(r, r.Answer.Results...))
 	}
 	if overall := r.Answer.Overall; overall != nil {
-		f.Overall = fmt.Sprintf("Over %d loads: %s", overall.Loads, Conclude(r, overall))
-	}
-	if r.Run.Design.IsDescriptive() && r.Run.ComparesStores() && !isAboutDowntime(r) && r.Progress == nil {
-		f.Tables = []doc.Table{storesTable(r)}
+		f.Overall = fmt.Sprintf("Over %d loads: %s", overall.Loads, state(r, overall))
 	}
 	return f
 }
 
-// newFindings returns what every study finds: the conclusion of each result, which conclude words, the
-// variants that failed, and how far the run got.
-func newFindings(r *report.Report, conclude func(*answer.Result) string) report.Findings {
-	f := report.Findings{Failures: failures(r, true), Incomplete: describeIncomplete(r.Run)}
+// newFindings returns what every study finds: the conclusion of each result, the tables, the variants that failed,
+// and how far the run got.
+func newFindings(r *report.Report) report.Findings {
+	f := report.Findings{Tables: tablesOf(r), Failures: failures(r, true), Incomplete: describeIncomplete(r.Run)}
 	for i := range r.Answer.Results {
-		result := &r.Answer.Results[i]
-		f.Results = append(f.Results, qualify(r, result, conclude(result)))
+		f.Results = append(f.Results, Conclude(r, &r.Answer.Results[i]))
 	}
 	return f
 }
@@ -81,7 +76,7 @@ func headline(r *report.Report) string {
 		return result.Best != "" && r.Run.Variant(result.Best).HasEvents()
 	})
 	switch {
-	case !r.Run.Design.IsDescriptive():
+	case !r.Run.Design.IsDescriptive(), r.Run.Experiment.IsMerged:
 	case results.SimulationOf(r.Run).IsPartial(): // neither speaks for the other
 	case isAboutDowntime(r) && withFault >= 0:
 		return downtimeHeadline(r, &all[withFault])

@@ -15,14 +15,46 @@ import (
 	"raftlab/internal/xslices"
 )
 
-// Conclude states a result of a comparison: the choice and its figure. It returns "" for a result whose remarks
-// say all there is to say.
-func Conclude(r *report.Report, result *answer.Result) string {
+// Conclude words a result of any kind of run, with the remarks that its table cannot make. These name the variants
+// that stall or reject the values, but not other failures, which a report lists separately.
+func Conclude(r *report.Report, result *answer.Result) doc.Conclusion {
+	var sentences []string
+	if r.Run.Design.Kind == results.RunExplanation {
+		sentences = explain(r, result)
+	}
+	if sentences == nil {
+		sentences = append([]string{state(r, result)}, describeLimits(r, result)...)
+		if result.Kind == answer.Inconclusive { // lead with what is certain
+			sentences = append(sentences[1:], sentences[0])
+		}
+		sentences = slices.Concat(
+			sentences,
+			advice.Reasons(r, result),
+			advice.StateFurtherPairs(r, result),
+			[]string{advice.StateHiddenDifference(r, result)},
+			advice.ExplainUnexercised(r, result),
+			[]string{advice.ExplainSnapshots(r, *result)},
+		)
+	}
+	if sentences = xslices.Without(sentences, ""); len(sentences) == 0 {
+		return doc.Conclusion{}
+	}
+	return doc.Conclusion{Text: sentences[0], Remarks: sentences[1:]}
+}
+
+// state gives the choice of a result and its figure. It returns "" if the remarks say all there is to say.
+func state(r *report.Report, result *answer.Result) string {
+	if r.Run.Design.Kind == results.RunRateCurve {
+		return describeRates(r, result)
+	}
 	switch result.Kind {
-	case answer.KeepBaseline, answer.UseGood:
+	case answer.KeepBaseline, answer.UseGood, answer.AvoidLosers:
+		if advice.Choice(r, result) == "" {
+			return advice.AdviseAgainst(r, result)
+		}
 		return advice.Recommend(r, result)
-	case answer.AvoidLosers:
-		return advice.AdviseAgainst(r, result)
+	case answer.Gated:
+		return phrase.Comparisons(result.Comparisons()) + "."
 	case answer.TradeOff:
 		return advice.StateTradeOff(r, result)
 	case answer.Inconclusive:
@@ -38,27 +70,6 @@ func Conclude(r *report.Report, result *answer.Result) string {
 	default:
 		return concludeNoData(r, result)
 	}
-}
-
-// qualify adds to the conclusion of a result what its table cannot show. These remarks name the variants that
-// stall or reject the values, but not other failures, which a report lists separately.
-func qualify(r *report.Report, result *answer.Result, text string) doc.Conclusion {
-	limits := describeLimits(r, result)
-	sentences := slices.Concat([]string{text}, limits)
-	if result.Kind == answer.Inconclusive { // lead with what is certain
-		sentences = append(limits, text)
-	}
-	sentences = xslices.Without(slices.Concat(
-		sentences,
-		advice.StateFurtherPairs(r, result),
-		[]string{advice.StateHiddenDifference(r, result)},
-		advice.ExplainUnexercised(r, result),
-		[]string{advice.ExplainSnapshots(r, *result)},
-	), "")
-	if len(sentences) == 0 {
-		return doc.Conclusion{}
-	}
-	return doc.Conclusion{Text: sentences[0], Remarks: sentences[1:]}
 }
 
 func concludeNoData(r *report.Report, result *answer.Result) string {

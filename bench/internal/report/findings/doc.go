@@ -6,7 +6,7 @@
 //	[OfExplanation]   what would help a load
 //	[OfGate]          whether a change is a regression
 //
-// Each returns [report.Findings]: the conclusions, the large numbers of the page, and any table or chart that takes
-// the place of the usual one. A conclusion says first what to do, and then gives the evidence. [Conclude] composes
-// it from the sentences of package advice.
+// Each returns [report.Findings]: the conclusions, the rows of the table of variants, the large numbers of the page,
+// and any chart of its own. All begin with the same rows, and with the conclusions of [Conclude], which says first
+// what to do, and then gives the evidence.
 package findings

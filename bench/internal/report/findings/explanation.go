@@ -5,14 +5,12 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 
 	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/advice"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
-	"raftlab/bench/internal/report/tables"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/param"
 	"raftlab/bench/internal/stats"
@@ -21,11 +19,14 @@ import (
 	"raftlab/kv/setting"
 )
 
-// changeKinds are the parts of the table, in order.
-var changeKinds = []struct {
+// changeKind names the changes of one role.
+type changeKind struct {
 	role setting.Role
 	name string
-}{
+}
+
+// changeKinds are the parts of the table, in order.
+var changeKinds = []changeKind{
 	{role: setting.RoleTuning, name: "settings"},
 	{role: setting.RoleGuarantee, name: "timeout"},
 	{role: setting.RoleDesign, name: "design"},
@@ -51,16 +52,15 @@ func OfExplanation(r *report.Report) report.Findings {
 		{Detail: doc.Brief, Blocks: doc.Paragraphs(gaps...)},
 		{Detail: doc.Brief, Blocks: []doc.Block{singleTrialsTable(r, maxBriefSingleTrials)}},
 	}
-	f.Lead = doc.InFull(slices.Concat(
-		f.Lead.Blocks, arithmeticBlocks(r.Run, f.ArithmeticNotes), []doc.Block{singleTrialsTable(r, math.MaxInt)},
-	)...)
+	f.Sections = append(f.Sections,
+		doc.InFull(append(arithmeticBlocks(r.Run, f.ArithmeticNotes), singleTrialsTable(r, math.MaxInt))...))
 	return f
 }
 
 // ofConfirmation words the comparison of the changes that a screening has selected.
 func ofConfirmation(r *report.Report) report.Findings {
 	result := &r.Answer.Results[0]
-	f := newFindings(r, func(*answer.Result) string { return Conclude(r, result) })
+	f := newFindings(r)
 	if result.Remedy != "" {
 		next := NextRequest(r.Run.Request, r.Run.Variant(result.Remedy))
 		f.Next = doc.Command{Purpose: "Next bottleneck", Line: next.String()}
@@ -70,40 +70,52 @@ func ofConfirmation(r *report.Report) report.Findings {
 	} else {
 		f.Repetitions = suggestRepetitions(r)
 	}
+	if isRanked(r, result) && undecidedGain(r, result) != nil && result.Warning() == nil {
+		f.Repetitions = moreRepetitions(r)
+	}
+	arrangeChanges(r, result, &f.Tables[0])
+	return f
+}
 
-	var text string
-	var remarks []string
-	var t doc.Table
+// baselineFails reports whether the load fails as it is.
+func baselineFails(r *report.Report, result *answer.Result) bool {
+	return result.Row(r.Run.Design.Groups[0].Baseline).Advice == answer.Failed
+}
+
+// isRanked reports whether the changes have been compared with the load as it is, with confidence intervals.
+func isRanked(r *report.Report, result *answer.Result) bool {
+	return !baselineFails(r, result) && result.Baseline == r.Run.Design.Groups[0].Baseline && result.Confidence > 0
+}
+
+// explain returns the sentences of the conclusion of --explain, or nil if the usual ones have to say why nothing
+// can be ranked.
+func explain(r *report.Report, result *answer.Result) []string {
+	var sentences []string
 	switch {
-	case result.Row(r.Run.Design.Groups[0].Baseline).Advice == answer.Failed:
-		text, remarks, t = concludeFailingLoad(r, result), describeLimits(r, result), curesTable(r, result)
-		remarks = append(remarks, optionNotes(r, curesOf(r, result, setting.RoleTuning)...)...)
+	case isUnconfirmed(r.Run):
+		return append([]string{concludeUnconfirmed(r.Run)}, describeLimits(r, result)...)
+	case baselineFails(r, result):
+		sentences = slices.Concat([]string{concludeFailingLoad(r, result)}, describeLimits(r, result),
+			optionNotes(r, curesOf(r, result, setting.RoleTuning)...))
 		for _, id := range curesOf(r, result, setting.RoleGuarantee) {
 			if from, to := electionTimeouts(r, id); to > from || to == 0 {
-				remarks = append(remarks, "The longer election timeout "+report.FailoverCost(from, to)+".")
+				sentences = append(sentences, "The longer election timeout "+report.FailoverCost(from, to)+".")
 			}
 		}
-	case result.Baseline == r.Run.Design.Groups[0].Baseline && result.Confidence > 0:
-		text, t = concludeExplanation(r, result), changesTable(r, result)
-		remarks = []string{offerTimeout(r, result), describeCPU(r), advice.ExplainSnapshots(r, *result)}
-		if undecidedGain(r, result) != nil && result.Warning() == nil {
-			f.Repetitions = moreRepetitions(r)
-		}
-		remarks = append(optionNotes(r, helpfulSettings(r, result)...), remarks...)
+	case isRanked(r, result):
 		if baseline := &r.Summary.Variants[0]; baseline.OutOfClients {
-			remarks = append([]string{text}, remarks...)
-			text = phrase.RateLimit(baseline) + ": " + phrase.AchievedRate(baseline) + "."
+			sentences = []string{phrase.RateLimit(baseline) + ": " + phrase.AchievedRate(baseline) + "."}
 		}
-	default: // the usual words say why nothing can be ranked
-		return f
+		sentences = slices.Concat(sentences, []string{concludeExplanation(r, result)},
+			optionNotes(r, helpfulSettings(r, result)...),
+			[]string{offerTimeout(r, result), describeCPU(r), advice.ExplainSnapshots(r, *result)})
+	default:
+		return nil
 	}
 	if hasForeignElection(r) {
-		text, remarks = foreignElection, append([]string{text}, remarks...)
+		return append([]string{foreignElection}, sentences...)
 	}
-	f.Results[0] = doc.Conclusion{Text: text, Remarks: xslices.Without(remarks, "")}
-	f.Tables = []doc.Table{t}
-	f.Lead = doc.InFull(t)
-	return f
+	return sentences
 }
 
 // hasForeignElection reports whether the baseline had a needless election under a preset whose options lack a timeout.
@@ -179,9 +191,9 @@ func concludeFailingLoad(r *report.Report, result *answer.Result) string {
 				problem, choiceNoun(r), humanize.Alternatives(labels), kind.name)
 		}
 	}
-	if lucky := result.UndecidedFor(answer.ReasonChance); len(lucky) > 0 {
+	if mayBeNoise := result.UndecidedFor(answer.ReasonChance); len(mayBeNoise) > 0 {
 		return fmt.Sprintf("%s, and may work with %s only by chance. More repetitions can decide it.",
-			problem, labelOf(r, lucky[0].Variant))
+			problem, labelOf(r, mayBeNoise[0].Variant))
 	}
 	return problem + ", and no change was shown to help."
 }
@@ -193,20 +205,6 @@ func curesOf(r *report.Report, result *answer.Result, role setting.Role) []strin
 		v, row := r.Variant(id), result.Row(id)
 		return v.Variant.Changes(role) && v.Worked() && row.Advice != answer.Failed && row.Reason != answer.ReasonChance
 	})
-}
-
-// curesTable is the [changesTable] of a load that fails, with which nothing can be compared.
-func curesTable(r *report.Report, result *answer.Result) doc.Table {
-	metric := results.MetricByKey(result.Metric)
-	t := doc.Table{Columns: slices.Concat(doc.TextColumns("kind", "change"), doc.NumberColumns(metric.Name))}
-	t.AddRow("", "baseline", tables.FailureCell(result.Row(r.Run.Design.Groups[0].Baseline)).Text)
-	for _, kind := range changeKinds {
-		for _, id := range curesOf(r, result, kind.role) {
-			t.AddRow(kind.name, labelOf(r, id), tables.MetricCell(r.Variant(id), metric.Key).PlainText())
-		}
-	}
-	t.Notes = describeOtherAttempts(r, result)
-	return t
 }
 
 // describeCPU says what the table cannot.
@@ -335,27 +333,51 @@ func changesOf(r *report.Report, result *answer.Result, role setting.Role) []ans
 	return all
 }
 
-// changesTable has a row for each change that helps or still may.
-func changesTable(r *report.Report, result *answer.Result) doc.Table {
-	metric := results.MetricByKey(result.Metric)
-	value := func(id string) string { return tables.MetricCell(r.Variant(id), metric.Key).PlainText() }
-	t := doc.Table{Columns: slices.Concat(
-		doc.TextColumns("kind", "change"),
-		doc.NumberColumns(metric.Name, "vs baseline ["+phrase.CILabel+"]"),
-		doc.TextColumns(""),
-	)}
-	t.AddRow("", "baseline", value(result.Baseline), "", "")
-
-	for _, kind := range changeKinds {
-		for _, c := range changesOf(r, result, kind.role) {
-			mayHelp := c.ClearGain() != nil || c.Verdict == stats.Inconclusive || c.Verdict == stats.Better
-			if mayHelp || r.Run.AvoidsElections(r.Run.Variant(c.Variant)) {
-				t.AddRow(kind.name, labelOf(r, c.Variant), value(c.Variant), formatGain(&c), sideEffects(&c))
+// arrangeChanges names the rows of a table by their changes, and sorts them by kind and then from the best to the
+// worst. The brief report has only those that help or still may. The conclusion has the advice.
+func arrangeChanges(r *report.Report, result *answer.Result, t *report.Table) {
+	kindOf := func(row report.Row) int {
+		return slices.IndexFunc(changeKinds, func(k changeKind) bool { return r.Run.Variant(row.Variant).Changes(k.role) })
+	}
+	speedup := func(row report.Row) float64 {
+		if baselineFails(r, result) && row.Variant == result.Remedy { // the conclusion begins with it
+			return math.Inf(1)
+		}
+		return r.ComparisonOf(row.Variant).OrBestCase().Speedup()
+	}
+	for i := range t.Rows {
+		row := &t.Rows[i]
+		v := r.Variant(row.Variant)
+		row.Key, row.Priority = param.Key{{Value: cmp.Or(labelOf(r, row.Variant), "as it is")}}, doc.Essential
+		if row.Tone != doc.Bad {
+			row.Verdict, row.Tone = withDetails(r, result, row.Variant, ""), ""
+		}
+		if kindOf(*row) < 0 {
+			continue
+		}
+		kind := changeKinds[kindOf(*row)]
+		row.Group = kind.name
+		mayHelp := slices.Contains(curesOf(r, result, kind.role), row.Variant)
+		if baselineFails(r, result) { // the changes have only been compared with each other
+			row.Change, row.IsBaseline = nil, false
+			if row.Tone != doc.Bad {
+				row.Verdict = ""
 			}
+		} else if c := row.Change; c != nil && isRanked(r, result) {
+			isOpen := c.ClearGain() != nil || c.Verdict == stats.Inconclusive || c.Verdict == stats.Better
+			isJudged := slices.ContainsFunc(result.WithoutFailures(), func(c answer.Comparison) bool {
+				return c.Variant == row.Variant
+			})
+			mayHelp = isJudged && (isOpen || r.Run.AvoidsElections(&v.Variant))
+		}
+		if !mayHelp {
+			row.Priority = doc.Minor
 		}
 	}
-	t.Notes = describeOtherAttempts(r, result)
-	return t
+	slices.SortStableFunc(t.Rows, func(a, b report.Row) int {
+		return cmp.Or(cmp.Compare(kindOf(a), kindOf(b)), cmp.Compare(speedup(b), speedup(a)))
+	})
+	t.VerdictHeading, t.Notes = "", describeOtherAttempts(r, result)
 }
 
 // describeOtherAttempts accounts for the changes that looked promising, but have no row.
@@ -374,23 +396,4 @@ func describeOtherAttempts(r *report.Report, result *answer.Result) []string {
 		return slices.Contains(u.Variants, result.Baseline)
 	})
 	return append(notes, advice.ExplainUnexercised(r, &withheld)...)
-}
-
-func formatGain(c *answer.Comparison) string {
-	change := string(c.Verdict)
-	if c.Significant() {
-		change = phrase.Delta(c.Ratio)
-	}
-	return phrase.Join(" ", change, phrase.Bound(c), phrase.DeltaBounds(c.Ratio))
-}
-
-// sideEffects states the changes in other metrics that the primary one does not suggest.
-func sideEffects(c *answer.Comparison) string {
-	var effects []string
-	for _, other := range c.Secondary() {
-		if other.Matters() && (other.Verdict != c.Verdict || !c.Matters()) {
-			effects = append(effects, results.MetricByKey(other.Metric).Name+" "+phrase.Delta(other.Ratio))
-		}
-	}
-	return strings.Join(effects, ", ")
 }

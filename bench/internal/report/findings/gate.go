@@ -1,8 +1,10 @@
 package findings
 
 import (
+	"cmp"
 	"fmt"
 	"math"
+	"slices"
 
 	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/report"
@@ -10,6 +12,7 @@ import (
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/humanize"
+	"raftlab/internal/xslices"
 )
 
 // minSuggestedRepetitions is the number of repetitions with which a regression gate can rule out
@@ -22,17 +25,11 @@ func OfGate(r *report.Report) report.Findings {
 	if g == nil {
 		return OfComparison(r)
 	}
-	t := gateTable(r, g)
-	f := report.Findings{ // the table shows the problem of each row, so there are no Failures
-		Stats:      gateStats(r, g),
-		Verdict:    GateVerdict(g),
-		Incomplete: describeIncomplete(r.Run),
-		Tables:     []doc.Table{t},
-		Sections:   []doc.Section{{ID: "loads", Title: "Change by load", Detail: doc.Full, Blocks: []doc.Block{t}}},
-	}
-	for i := range r.Answer.Results {
-		result := &r.Answer.Results[i]
-		f.Results = append(f.Results, qualify(r, result, concludeGated(r, result)))
+	f := newFindings(r)
+	f.Stats, f.Verdict = gateStats(r, g), GateVerdict(g)
+	f.Failures = nil // the table shows the problem of each row
+	for i := range f.Tables {
+		judgeRows(&f.Tables[i], g)
 	}
 	if repetitions := suggestRepetitions(r); repetitions > 0 {
 		f.Repetitions = max(repetitions, minSuggestedRepetitions)
@@ -40,12 +37,59 @@ func OfGate(r *report.Report) report.Findings {
 	return f
 }
 
-// concludeGated states the comparisons under one load.
-func concludeGated(r *report.Report, result *answer.Result) string {
-	if result.Kind != answer.Gated {
-		return Conclude(r, result)
+// gateSeverity orders the statuses of a gate's rows.
+var gateSeverity = map[answer.GateStatus]int{answer.GateInconclusive: 1, answer.GateRegression: 2}
+
+// judgeRows replaces the verdicts of a table with those of a gate, and adds any geometric mean. The detail of a
+// problem is too long for a cell, so it gets a note, unless the conclusion has already given it.
+func judgeRows(t *report.Table, g *answer.Gate) {
+	t.VerdictHeading = "verdict"
+	if mean := &g.Rows[len(g.Rows)-1]; mean.Load == answer.Geomean && mean.Metric == t.Metric {
+		key := t.Rows[slices.IndexFunc(t.Rows, func(row report.Row) bool { return row.Change != nil })].Key
+		t.Rows = append(t.Rows, report.Row{Group: "geometric mean", Key: key, Change: &mean.Comparison})
 	}
-	return phrase.Comparisons(result.Comparisons()) + "."
+	shown := map[string]bool{"": true}
+	if row := decisiveRow(g); row != nil && row.Problem != nil {
+		_, detail := phrase.DescribeProblem(&row.Comparison)
+		shown[detail] = true
+	}
+	for i := range t.Rows {
+		row := &t.Rows[i]
+		row.Priority = doc.Essential
+		own := xslices.Filter(g.Rows, func(tested answer.GateRow) bool { return tested.Variant == row.Variant })
+		if len(own) == 0 {
+			continue
+		}
+		worst := slices.MaxFunc(own, func(a, b answer.GateRow) int { // a mixed load has one for each operation type
+			return cmp.Or(cmp.Compare(gateSeverity[a.Status], gateSeverity[b.Status]), cmp.Compare(maxLoss(&a), maxLoss(&b)))
+		})
+		row.MaxLoss, row.Verdict, row.Tone = formatMaxLoss(&worst), string(worst.Status), ""
+		detail := ""
+		switch {
+		case worst.Problem != nil:
+			row.Verdict, detail = phrase.DescribeProblem(&worst.Comparison)
+		case row.Variant == "" && worst.Status == answer.GatePassed: // an average passes no build
+			row.Verdict = ""
+		case worst.Metric != t.Metric && worst.Status != answer.GatePassed:
+			change := results.MetricByKey(worst.Metric).Name + " " + phrase.ChangeOrVerdict(&worst.Comparison)
+			row.Verdict = phrase.Aside(row.Verdict, change)
+		}
+		if worst.Status == answer.GateRegression {
+			row.Tone = doc.Bad
+		}
+		if !shown[detail] {
+			shown[detail] = true
+			t.Notes = append(t.Notes, formatGateRow(&worst))
+		}
+	}
+}
+
+// maxLoss returns the largest loss that a row has not ruled out, which has no limit if it is unknown.
+func maxLoss(row *answer.GateRow) float64 {
+	if row.MaxLoss == nil {
+		return math.Inf(1)
+	}
+	return *row.MaxLoss
 }
 
 // gateStats shows the status of a gate, and the number that decided it if there is one.

@@ -37,7 +37,7 @@ func TestGateProblems(t *testing.T) {
 		{
 			status: answer.GateRegression, get: failed, put: errorRate,
 			conclusion: "REGRESSION: op=put: build=new: 2% of operations failed.",
-			notes:      []string{"op=get: failed: " + cause + "."},
+			notes:      []string{"op=get: build=new failed: " + cause + "."},
 			getVerdict: "failed",
 		},
 		{
@@ -53,15 +53,17 @@ func TestGateProblems(t *testing.T) {
 		},
 	} {
 		row := func(load string, problem *answer.Problem) answer.GateRow {
-			c := answer.Comparison{Load: load, Name: "build=new", Metric: results.MetricThroughput, Problem: problem}
+			c := answer.Comparison{Variant: load, Load: load, Name: "build=new", Metric: results.MetricThroughput}
+			c.Problem = problem
 			return answer.GateRow{Comparison: c, Status: tt.status}
 		}
 		g := &answer.Gate{Status: tt.status, MaxRegression: 0.05, Incomplete: true}
 		g.Rows = []answer.GateRow{row("op=get", tt.get), row("op=put", tt.put)}
 		assert.Equal(t, tt.conclusion, GateVerdict(g))
 
-		table := gateTable(&report.Report{}, g)
+		table := report.Table{Metric: results.MetricThroughput, Rows: []report.Row{{Variant: "op=get"}, {Variant: "op=put"}}}
+		judgeRows(&table, g)
 		assert.Equal(t, tt.notes, table.Notes, tt.conclusion)
-		assert.Equal(t, tt.getVerdict, table.Rows[0][5], tt.conclusion)
+		assert.Equal(t, tt.getVerdict, table.Rows[0].Verdict, tt.conclusion)
 	}
 }

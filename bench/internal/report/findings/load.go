@@ -31,7 +31,8 @@ func OfLoad(r *report.Report) report.Findings {
 	if usage.Value != "" {
 		conclusion = usage.Name + ": " + usage.Value + "."
 	}
-	f := newFindings(r, func(*answer.Result) string { return conclusion })
+	f := newFindings(r)
+	f.Results[0].Text = conclusion
 	f.Stats = m.stats(r)
 	f.Next = doc.Command{Purpose: "Explain", Line: r.Run.ExplainCommand}
 	if !r.Run.Complete {
@@ -245,6 +246,18 @@ func (m measurement) catchUp() string {
 		return "none: the node was not behind"
 	}
 	return tables.MetricCell(m.VariantSummary, results.MetricCatchUp).Text
+}
+
+// LeaderCPU says in a line where the CPU time goes in the first variant that has a profile. It is empty if none has.
+func LeaderCPU(r *report.Report) doc.Properties {
+	if p := r.Summary.Profiles; p != nil && len(p.Leaders) > 0 {
+		v := r.Variant(p.Leaders[0].Variant)
+		if cpu := (measurement{VariantSummary: v}).cpu(r); cpu.Value != "" {
+			cpu.Value = phrase.Aside(cpu.Value, r.TitleOf(v))
+			return figures(cpu)
+		}
+	}
+	return doc.Properties{}
 }
 
 // cpu states the CPU time that the leader needs for an operation, and where most of it goes.

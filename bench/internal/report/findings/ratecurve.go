@@ -12,18 +12,22 @@ import (
 	"raftlab/bench/internal/report/plot"
 	"raftlab/bench/internal/report/tables"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/results/param"
-	"raftlab/bench/internal/stats"
 	"raftlab/internal/humanize"
 )
 
 // OfRateCurve words the run of a curve of rates.
 func OfRateCurve(r *report.Report) report.Findings {
-	f := newFindings(r, func(curve *answer.Result) string { return describeRates(r, curve) })
+	f := newFindings(r)
 	f.Stats = rateStats(r)
-	f.Metric = results.MetricThroughput
 	f.Chart = plot.Saturation(r, results.MetricP50) // every report has the one of p99
-	f.Tables = []doc.Table{ratesTable(r)}
+	for _, t := range f.Tables {
+		for i, row := range t.Rows {
+			if v := r.Variant(row.Variant); row.Verdict == "" && (v.Inconclusive || v.NeedsAllCPU()) {
+				t.Rows[i].Verdict = "inconclusive"
+			}
+			t.Rows[i].Priority = doc.Essential
+		}
+	}
 	f.Failures = failures(r, false) // overload is a point on a curve, which the table marks
 	return f
 }
@@ -107,68 +111,4 @@ func rateStats(r *report.Report) doc.Stats {
 		}
 	}
 	return list.Shown()
-}
-
-// ratesTable has a row for each point, and a subheading for each curve if there are several.
-func ratesTable(r *report.Report) doc.Table {
-	metrics := rateMetrics(r)
-	var tails []stats.Estimate
-	for _, v := range r.Summary.Variants {
-		tails = append(tails, v.Metrics[results.MetricP99])
-	}
-	hasIntervals := slices.ContainsFunc(tails, stats.Estimate.HasInterval)
-
-	headings := []string{param.Rate.Name, "achieved ops/s"}
-	for _, metric := range metrics[1:] {
-		headings = append(headings, results.MetricByKey(metric).Name)
-		if metric == results.MetricP99 && hasIntervals {
-			headings = append(headings, phrase.IntervalHeading(tails))
-		}
-	}
-	t := doc.Table{Columns: slices.Concat(doc.NumberColumns(headings...), doc.VerdictColumn(""))}
-	for _, curve := range r.Answer.Results {
-		if len(r.Answer.Results) > 1 {
-			t.AddRow(r.FormatConditions(curve.Conditions))
-		}
-		for _, id := range curve.Variants() {
-			t.AddRow(rateRow(r.Variant(id), metrics, hasIntervals)...)
-		}
-	}
-	return t
-}
-
-// rateMetrics returns the metrics in a [ratesTable]. The throughput comes first.
-func rateMetrics(r *report.Report) []string {
-	metrics := []string{results.MetricThroughput, results.MetricP50, results.MetricP99}
-	if m, isChosen := results.LookupMetric(r.Run.Experiment.Metric); isChosen && !slices.Contains(metrics, m.Key) {
-		metrics = append(metrics, m.Key)
-	}
-	if slices.ContainsFunc(r.Summary.Variants, func(v answer.VariantSummary) bool { return v.Errors > 0 }) {
-		metrics = append(metrics, results.MetricFailedOps)
-	}
-	return metrics
-}
-
-// rateRow returns the cells of one point in a [ratesTable]. With hasIntervals, p99 is followed by its interval.
-func rateRow(v *answer.VariantSummary, metrics []string, hasIntervals bool) []string {
-	row := []string{param.Rate.In(v.Variant.Config).Cell()}
-	for _, metric := range metrics {
-		var cell tables.Cell
-		if v.Worked() {
-			cell = tables.MetricCell(v, metric)
-		}
-		row = append(row, cell.PlainText())
-		if metric == results.MetricP99 && hasIntervals {
-			row = append(row, cmp.Or(cell.Range, doc.Missing))
-		}
-	}
-	status := v.Status()
-	switch {
-	case status != answer.StatusOK:
-	case v.Inconclusive, v.NeedsAllCPU():
-		status = "inconclusive"
-	default:
-		status = ""
-	}
-	return append(row, status)
 }

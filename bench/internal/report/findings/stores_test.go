@@ -8,8 +8,7 @@ import (
 
 	"raftlab/bench/internal/experiment/design"
 	"raftlab/bench/internal/report"
-	"raftlab/bench/internal/report/doc"
-	"raftlab/bench/internal/report/tables"
+	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/testsupport/reporttest"
 	"raftlab/bench/internal/testsupport/runtest"
@@ -36,9 +35,11 @@ func twoTargetsReport(first, second string, repetitions int, ratios ...float64) 
 
 func TestStoresTableNamesItsLoads(t *testing.T) {
 	r := twoTargetsReport("raftkv", "etcd", 4, 0.5, 0.5)
-	assert.Regexp(t, `\n +clients=64 +clients=4\n +value-size=256B +value-size=1000KiB\n +ops/s +keys=16\n`,
-		reporttest.RenderText(t, r))
-	assert.Contains(t, reporttest.RenderHTML(t, r), ">clients=4 value-size=1000KiB keys=16</th>")
+	for format, text := range reporttest.RenderBoth(t, r) {
+		assert.Regexp(t, `(?s)clients=64 value-size=256B.*clients=4 value-size=1000KiB keys=16`, text, format)
+	}
+	change, _ := phrase.ChangeCells(r.Findings.Tables[0].Rows[1].Change)
+	assert.Contains(t, r.Findings.Headline, "as follows: etcd "+change+".")
 	assert.Contains(t, r.Findings.Headline, "With 64 clients, value-size=256B and no client-side batching,")
 }
 
@@ -49,7 +50,7 @@ func TestLegendDescribesOtherStores(t *testing.T) {
 			r.Run.Variants[i].TargetUsage = "etcd as it ships"
 		}
 	}
-	assert.Contains(t, tables.Legend(r), doc.Property{Name: "target=etcd", Value: "etcd as it ships"})
+	assert.Regexp(t, `target=etcd</dt><dd>etcd as it ships`, reporttest.RenderHTML(t, r))
 }
 
 func TestDowntimeBesideOtherStoresNamesTheFailureDetector(t *testing.T) {

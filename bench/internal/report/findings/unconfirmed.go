@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
@@ -25,21 +24,25 @@ func isUnconfirmed(run *results.Run) bool {
 	})
 }
 
+// concludeUnconfirmed says what such a run has in place of advice.
+func concludeUnconfirmed(run *results.Run) string {
+	if e := run.Experiment.Explanation; len(run.Trials)+len(e.SingleTrials) == 0 && e.HasFindings() {
+		return "No trial was completed, so the arithmetic is the result."
+	}
+	return "No change was confirmed, so there is no advice."
+}
+
 // ofUnconfirmed words such a run.
 func ofUnconfirmed(r *report.Report) report.Findings {
 	e := r.Run.Experiment.Explanation
-	text := "No change was confirmed, so there is no advice."
-	if len(r.Run.Trials)+len(e.SingleTrials) == 0 && e.HasFindings() {
-		text = "No trial was completed, so the arithmetic is the result."
-	}
-	f := newFindings(r, func(*answer.Result) string { return text })
+	f := newFindings(r)
 	f.Incomplete = fmt.Sprintf("The confirmation has only %d of its %d trials.",
 		r.Run.TrialsCompleted, r.Run.TrialsPlanned)
 	if e.Unfinished != "" {
 		f.Incomplete = "The screening was not completed: " + e.Unfinished + "."
 	}
 	if hasGaps := len(r.Run.Trials) < len(r.Run.Variants); hasGaps {
-		f.Tables = []doc.Table{{}} // that of the variants would say less than the single trials
+		f.Tables = nil // they would say less than the single trials
 	}
 	return f
 }
@@ -54,7 +57,7 @@ func singleTrialsTable(r *report.Report, maxRows int) doc.Table {
 	metric := results.MetricByKey(all[0].Metric)
 	t := doc.Table{
 		Title: "Unconfirmed",
-		Notes: []string{"Each row is a single trial, so a gain may be luck."},
+		Notes: []string{"Each row is a single trial, so a gain may be noise."},
 		Columns: slices.Concat(
 			doc.TextColumns("kind", "change"), doc.NumberColumns(metric.Name), doc.TextColumns("vs baseline"),
 		),

@@ -126,7 +126,7 @@ func fullChecks(r *report.Report) doc.Section {
 		foldedList("Invalid trials, excluded from the results", invalid),
 		foldedList("Skipped variants", skipped),
 		PassedChecks(describePassedChecks(r)),
-		doc.Fold{Title: "A/A controls and other references", Blocks: doc.Blocks(tables.References(r))},
+		doc.Fold{Title: "A/A controls and other references", Blocks: tables.References(r)},
 		Glossary(r),
 	)
 }

@@ -93,10 +93,10 @@ func TestWideIntervalsAreInconclusive(t *testing.T) {
 	assert.Contains(t, text, "! A/A control is inconclusive")
 
 	assert.Contains(t, reporttest.Unwrap(reporttest.RenderText(t, withNoise(reporttest.SettingsReport(), "v04"))),
-		"=> Avoid batching=none. Its throughput is 30% lower than with the baseline.")
-	assert.Regexp(t, `hashicorp +[\d.k–]+ \(\?\)`, reporttest.RenderText(t, withNoise(reporttest.StoresReport(), "v04")))
+		"=> Keep the baseline: nothing was shown to beat it. With batching=none, throughput is 30% lower.")
+	assert.Regexp(t, `hashicorp +[\d.k–]+ +inconclusive`, reporttest.RenderText(t, withNoise(reporttest.StoresReport(), "v04")))
 	assert.Contains(t, reporttest.RenderHTML(t, withNoise(reporttest.ChunkSizeReport(), "v02")),
-		"</span>inconclusive <small>")
+		">inconclusive</td>")
 }
 
 // A cluster that has stalled can't be read back, so the check must not claim all keys.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
@@ -31,22 +32,38 @@ func runSections(r *report.Report, numRuns int) []doc.Section {
 		slices.Reverse(details)
 	}
 	return slices.Concat(
-		[]doc.Section{doc.InFull(Violations(r.Run)), resultSection(r, numRuns)},
+		[]doc.Section{doc.InFull(Violations(r.Run)), resultSection(r, numRuns), variantsSection(r, maxRows)},
+		[]doc.Section{tables.OperationsSection(r, maxRows)},
+		r.Findings.Sections,
 		[]doc.Section{tables.CeilingSection(r), plot.LagSection(r), plot.TimelinesSection(r)},
 		plot.CurveSections(r, false),
 		details,
-		[]doc.Section{tables.ResourcesSection(r)},
-		r.Findings.Sections,
 		[]doc.Section{
-			tables.BriefSection(r, maxRows),
-			tables.VariantsSection(r),
-			tables.OperationsSection(r, maxRows),
-			tables.CurvesSection(r),
+			tables.ResourcesSection(r),
+			tables.LoadSection(r),
 			reasonSection(r, numRuns),
 			tables.BriefResourcesSection(r, maxRows),
 			profiles.Section(r),
 		},
 	)
+}
+
+// variantsSection has the tables of variants. The brief report has their conditions above them.
+func variantsSection(r *report.Report, maxRows int) doc.Section {
+	full := doc.Section{ID: "variants", Title: "Variants", Detail: doc.Full}
+	if sideCurves := plot.CurveSections(r, true); r.Findings.Figures == nil {
+		full.Blocks = append(tables.Expandable(r),
+			doc.Fold{Title: fmt.Sprintf("Curves (%d)", len(sideCurves)), Blocks: doc.Blocks(sideCurves)})
+	}
+	brief := append(doc.Paragraphs(r.Conditions().Lines()...), doc.Blocks(tables.Brief(r, maxRows))...)
+	return doc.Section{ID: "tables", Blocks: []doc.Block{doc.InBrief(brief...), full}}
+}
+
+// Essentials returns the conclusions, the conditions and the tables of a run, for a document about several runs. They
+// are those of the run's own report, and appear in every format.
+func Essentials(r *report.Report) []doc.Block {
+	conditions := doc.Paragraph{Text: strings.Join(r.Conditions().Lines(), " · "), Tone: doc.Soft}
+	return append([]doc.Block{doc.Conclusions(r.Conclusions()), conditions}, doc.Blocks(tables.Variants(r))...)
 }
 
 // jointSections lists the sections that follow those of the runs, and cover all of them.
@@ -96,7 +113,7 @@ func Digest(reports ...*report.Report) doc.Document {
 func InProgress(r *report.Report) doc.Document {
 	var all []doc.Block
 	if r.Run.TrialsCompleted > 0 {
-		for _, t := range tables.Brief(r, len(r.Run.Variants)) {
+		for _, t := range tables.Variants(r) {
 			title := doc.Paragraph{Text: t.Title, Tone: doc.Soft}
 			t.Title = ""
 			all = append(all, title, t)

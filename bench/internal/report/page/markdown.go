@@ -2,6 +2,7 @@ package page
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"strings"
 
@@ -53,7 +54,7 @@ func unabridgedResults(r *report.Report) []doc.Block {
 				images,
 			}
 		case "tables":
-			sections[i] = tables.BriefSection(r, len(r.Run.Variants))
+			sections[i] = variantsSection(r, math.MaxInt)
 		case "operations":
 			sections[i] = tables.OperationsSection(r, len(r.Run.Variants))
 		}

@@ -47,7 +47,7 @@ func localSteps(reports []*report.Report) []doc.Command {
 // viewSteps says where the HTML report is.
 func viewSteps(reports []*report.Report) []doc.Command {
 	page := filepath.Join(reports[0].Dir, HTMLFile)
-	if _, err := os.Stat(page); err != nil { // a run that was killed has no page
+	if _, err := os.Stat(page); err != nil || reports[0].Dir == "" { // a run that was killed has no page
 		return nil
 	}
 	location := printable.ShellQuote(page)

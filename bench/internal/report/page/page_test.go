@@ -115,7 +115,7 @@ func TestDowntime(t *testing.T) {
 			assert.Contains(t, output, want, format)
 		}
 	}
-	assert.Contains(t, outputs["text"], `events="kill leader at 500ms" 221 ms`)
+	assert.Contains(t, outputs["text"], "kill leader at 500ms 221 ms")
 	assert.Contains(t, outputs["HTML"], "repetition 3: node 2, the leader, was killed at 0.51 s")
 	assert.Contains(t, outputs["HTML"], `class="rule"`)
 	assert.Contains(t, outputs["HTML"], "1–4 per repetition")
@@ -125,9 +125,9 @@ func TestDowntime(t *testing.T) {
 func TestFailover(t *testing.T) {
 	outputs := reporttest.RenderBoth(t, reporttest.FailoverReport())
 	for format, output := range outputs {
-		assert.Contains(t, output, "election-ticks=15 (election timeout 300 ms)", format)
+		assert.Contains(t, output, "15 (election timeout 300 ms)", format)
 	}
-	assert.Contains(t, outputs["HTML"], `class="dots">`+results.MetricByKey(results.MetricDowntime).Title+"</th>")
+	assert.Contains(t, outputs["HTML"], `title="`+results.MetricByKey(results.MetricDowntime).Title+`"`)
 }
 
 // A downtime that is only a lower bound is marked as one in every format.

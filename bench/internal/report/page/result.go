@@ -66,7 +66,6 @@ func fullResult(r *report.Report) doc.Section {
 		fullAccounts(r),
 		noResult,
 		conclusions,
-		r.Findings.Lead,
 		Shortfalls(r),
 		usualSettings(r),
 		Caveats(len(warningsBesides(r, textsOf(r.Conclusions())))),

@@ -109,13 +109,34 @@ func Comparisons(comparisons []answer.Comparison) string {
 	return humanize.ShortList(clauses, MaxNamed)
 }
 
-// Verdict returns one of the three verdicts on a ratio.
-func Verdict(ratio stats.Estimate) string {
+// ChangeCells formats a comparison for every table. A change is given by its size if it is significant or has no
+// interval, and otherwise by its verdict. Both cells are empty if c is nil or the variant has failed.
+func ChangeCells(c *answer.Comparison) (change, interval string) {
 	switch {
-	case ratio.Significant():
-		return "significant"
-	case ratio.Equivalent():
-		return Equivalence(ratio)
+	case c == nil || c.Verdict == "":
+		return "", ""
+	case c.IsBound:
+		return Delta(c.Ratio), Bound(c)
+	case c.Ratio.N == 0:
+		return string(c.Verdict), ""
+	case !c.Ratio.HasInterval():
+		return Tentative(c.Ratio), ""
+	case c.Significant(), c.Verdict == stats.Worse: // a gate can fail on a smaller loss
+		return Delta(c.Ratio), DeltaBounds(c.Ratio)
+	case c.Ratio.Equivalent() && !c.Ratio.DirectionOnly:
+		return string(stats.Equivalent), "within " + MaxDeviation(c.Ratio)
 	}
-	return "inconclusive"
+	return string(c.Verdict), DeltaBounds(c.Ratio)
+}
+
+// ChangeOrVerdict is the change of [ChangeCells] for a place in parentheses. It is empty unless c has a ratio.
+func ChangeOrVerdict(c *answer.Comparison) string {
+	switch change, _ := ChangeCells(c); {
+	case c == nil || c.Ratio.N == 0:
+		return ""
+	case !c.HasEvidence():
+		return Delta(c.Ratio) + ", " + Trials(c.Ratio)
+	default:
+		return Join(" ", change, Bound(c))
+	}
 }

@@ -55,6 +55,8 @@ func DescribeProblem(c *answer.Comparison) (summary, detail string) {
 		return "slow starts", SlowStarts(p.SlowStarts)
 	case answer.ProblemNotComparable:
 		return "not comparable", c.Warning.String()
+	case answer.ProblemDrift:
+		return "not comparable", "these runs depend on the speed of the machine"
 	case answer.ProblemTooFewRepetitions:
 		return "too few repetitions", TooFewRepetitions(c.Ratio.N, stats.MinRepetitions)
 	}

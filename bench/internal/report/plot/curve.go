@@ -123,12 +123,6 @@ func curveCharts(run *results.Run, charts []*chart.Chart) []doc.Block {
 	}
 }
 
-// Curve plots the primary metric of a curve. It returns nil if fewer than two points have a
-// value.
-func Curve(r *report.Report, c *answer.Curve) *chart.Chart {
-	return curveChart(results.MetricByKey(c.Metrics[0]), newCurveLine(r, c, ""))
-}
-
 // series returns the points that have a value of a metric, with their confidence band.
 func (c curveLine) series(metric *results.Metric, style chart.Style) chart.Series {
 	line := chart.Series{Name: cmp.Or(c.name, metric.Title), Style: style, Band: true}

@@ -12,13 +12,14 @@ import (
 	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
+	"raftlab/bench/internal/report/doc/chart"
 	"raftlab/bench/internal/report/plot"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/testsupport/reporttest"
 	"raftlab/bench/internal/testsupport/runtest"
 )
 
-const adviceOfCurveReport = `Use chunk-size=1MiB or 256KiB\. With 1MiB, throughput is 4.1x as high as with 4KiB\.`
+const adviceOfCurveReport = `Keep chunk-size=1MiB\. With 4KiB, throughput is 75% lower\.`
 
 func TestCurveInAllFormats(t *testing.T) {
 	r := reporttest.CurveReport()
@@ -28,10 +29,9 @@ func TestCurveInAllFormats(t *testing.T) {
 		assert.Regexp(t, adviceOfCurveReport, output, format)
 	}
 	assert.Regexp(t, "=> "+adviceOfCurveReport, outputs["text"])
-	assert.Regexp(t, `MB/s vs baseline \[95% CI\] advice leader CPU/MB memory `+
-		`4KiB 6\S+ █\S+ -7\d% .* avoid .* 16KiB .* avoid .* 256KiB .* equivalent .* use .* 1MiB .* baseline use`,
+	assert.Regexp(t, `chunk-size ops/s change 95% CI MB/s .* advice `+
+		`4KiB 1\S+ █\S+ -75% .* avoid 16KiB .* avoid 256KiB .* equivalent .* as good 1MiB .* baseline .* keep`,
 		outputs["text"])
-	assert.NotContains(t, outputs["text"], "variant", "the curve replaces the table of variants")
 	for line := range strings.Lines(reporttest.RenderText(t, r)) {
 		assert.LessOrEqual(t, utf8.RuneCountInString(line), doc.TextWidth+1, line)
 	}
@@ -42,43 +42,6 @@ func TestCurveInAllFormats(t *testing.T) {
 	for i, p := range r.Summary.Curves[0].Points {
 		assert.Equal(t, p.Metrics, doc.Curves[0].Points[i].Metrics)
 	}
-}
-
-// Variants that lie on no curve are still compared with the baseline.
-func TestCurveBesideOtherVariants(t *testing.T) {
-	text := reporttest.Unwrap(reporttest.RenderText(t, reporttest.CurveReport("chunking=none")))
-	assert.Regexp(t, `=> Use chunk-size=1MiB or 256KiB\. `, text)
-	assert.Regexp(t, `variant ops/s .* chunk-size=1MiB .* chunking=none .* By chunk-size `, text)
-	assert.NotRegexp(t, `chunk-size=16KiB \d`, text)
-}
-
-func TestCurveWithOneWorkingPointIsLeftToTheTable(t *testing.T) {
-	run := runtest.ChunkSizes()
-	for _, id := range []string{"v02", "v03", "v04"} {
-		assert.Contains(t, reporttest.RenderText(t, reporttest.NewReport(run)), "By chunk-size")
-		runtest.EditTrials(run, id, func(trial *results.Trial) {
-			trial.Downgrade(results.OutcomeFailed, "replication stalls")
-			trial.Limit = &results.Limit{Kind: results.LimitStalls, Bytes: 4 << 20}
-		})
-	}
-	text := reporttest.Unwrap(reporttest.RenderText(t, reporttest.NewReport(run)))
-	assert.NotContains(t, text, "By chunk-size")
-	assert.Regexp(t, `16KiB [– ]+fails stalls on appends above 4MiB`, text)
-}
-
-// A curve over the load takes the place of the table only if the run compares nothing else.
-func TestCurveOverTheLoad(t *testing.T) {
-	loadReport := func(settings ...string) string {
-		b := runtest.NewBuilder(4, results.ExperimentInfo{Axes: []string{"op", "clients"}, Repetitions: 4, DurationS: 1})
-		for _, s := range settings {
-			b.AddMeasured(1000, 1e6, strings.Fields(s)...)
-		}
-		b.AddTrials()
-		return reporttest.Unwrap(reporttest.RenderText(t, reporttest.NewReport(b.Run)))
-	}
-	sweep := []string{"op=put clients=1", "op=put clients=4", "op=put clients=16"}
-	assert.Contains(t, loadReport(sweep...), "By clients with op=put clients ops/s min–max p99 leader CPU memory 1 ")
-	assert.Regexp(t, `put 1 .* put 4 .* get 1 `, loadReport(append(sweep, "op=get clients=1")...))
 }
 
 // The y axis starts at zero and covers the whole band, and the x axis suits the values.
@@ -96,7 +59,8 @@ func TestCurveChart(t *testing.T) {
 	wide := curve.Points[1].Metrics[metric.Key]
 	wide.Hi = 900e6
 	curve.Points[1].Metrics[metric.Key] = wide
-	c := plot.Curve(r, curve)
+	draw := func() *chart.Chart { return reporttest.ChartsOf(plot.CurveSections(r, false)[0].Blocks)[0] }
+	c := draw()
 	assert.Zero(t, c.Y.At(0))
 	assert.GreaterOrEqual(t, c.Y.At(1), wide.Hi)
 	assert.True(t, c.X.IsLog(), "the values grow by factors")
@@ -108,7 +72,7 @@ func TestCurveChart(t *testing.T) {
 	for i := range curve.Points {
 		curve.Points[i].X = float64(i + 1)
 	}
-	assert.False(t, plot.Curve(r, curve).X.IsLog())
+	assert.False(t, draw().X.IsLog())
 }
 
 func TestSweepOfTwoSettingsHasOneChart(t *testing.T) {
@@ -156,7 +120,7 @@ func TestThroughputOfASaturatedSimulatedCPUIsAtMost(t *testing.T) {
 	r := withCPU(results.ResourceNodeCPU, 0.99)
 	for format, output := range reporttest.RenderBoth(t, r) {
 		assert.Regexp(t, `at most 2\d\d`, output, format)
-		assert.Contains(t, output, "Use chunk-size=1MiB or 256KiB.", format)
+		assert.Contains(t, output, "Keep chunk-size=1MiB.", format)
 	}
 	assert.Contains(t, reporttest.RenderJSON(t, r), `"optimistic"`)
 	assert.Equal(t, "ops/s, MB/s", reporttest.ReadCSV(t, r.Run)[0]["at most"])

@@ -109,7 +109,7 @@ type barGroup struct {
 func barCharts(r *report.Report) []*chart.Chart {
 	var groups []barGroup
 	for _, result := range r.Answer.Results {
-		own := barGroup{metric: cmp.Or(r.Findings.Metric, result.Metric)}
+		own := barGroup{metric: result.Metric}
 		if len(r.Answer.Results) > 1 && len(result.Variants()) > 1 && own.metric != results.MetricDowntime {
 			own.title = r.Heading(&result)
 		}

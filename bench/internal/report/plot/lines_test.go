@@ -62,12 +62,12 @@ func TestLoadChart(t *testing.T) {
 	assert.Nil(t, reporttest.ChunkSizeReport().Findings.Chart, "a comparison of settings has no x axis")
 }
 
-func TestPageHighlightsTheGoodVariants(t *testing.T) {
-	for want, factor := range map[int]float64{1: 2, 2: 1} {
+func TestPageHighlightsOnlyTheChoice(t *testing.T) {
+	for _, factor := range []float64{2, 1} {
 		r := reporttest.NewReport(runtest.Comparison(runtest.Throughputs{
 			"a=x": runtest.Scaled(0.5, runtest.Quiet), "a=y": runtest.Quiet, "a=z": runtest.Scaled(factor, runtest.Quiet),
 		}))
-		assert.Equal(t, want, strings.Count(reporttest.RenderHTML(t, r), `<tr class="best">`))
+		assert.Equal(t, 1, strings.Count(reporttest.RenderHTML(t, r), `<tr class="is-better">`))
 	}
 }
 

@@ -40,20 +40,6 @@ func SequenceSection(r *report.Report) doc.Section {
 // any append that exceeded the size limit. It reads the recordings, and returns nil if none is readable.
 func SequenceDiagrams(r *report.Report) []*chart.Sequence { return readRecordings(r).diagrams(r) }
 
-// LabeledSequenceDiagrams is like [SequenceDiagrams] for a page whose tables have their own names for the variants.
-// A label must cover all settings that vary.
-func LabeledSequenceDiagrams(r *report.Report, label func(*answer.VariantSummary) string) []*chart.Sequence {
-	recs := readRecordings(r)
-	recs.conditions = ""
-	for i, v := range recs.variants {
-		recs.sides[i].Name = label(v)
-		if len(recs.sides) == 1 {
-			recs.conditions = label(v)
-		}
-	}
-	return recs.diagrams(r)
-}
-
 // recordings are those of the variants that a report draws.
 type recordings struct {
 	sides      []sequence.Variant       // the readable ones

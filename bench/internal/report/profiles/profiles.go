@@ -17,9 +17,6 @@ import (
 	"raftlab/internal/humanize"
 )
 
-// SectionID is the ID of [Section], by which other documents select it from a page.
-const SectionID = "profiles"
-
 var layerNames = map[results.Layer]string{
 	results.LayerSyscalls:    "system calls",
 	results.LayerScheduler:   "goroutine scheduling",
@@ -46,7 +43,7 @@ func Section(r *report.Report) doc.Section {
 		return doc.Section{}
 	}
 	section := doc.Section{
-		ID:     SectionID,
+		ID:     "profiles",
 		Title:  "Where the leader's CPU time goes",
 		Detail: doc.Full,
 		Blocks: []doc.Block{doc.Note{Severity: doc.Warning, Items: profileWarnings(r)}},

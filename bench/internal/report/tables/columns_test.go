@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/report/doc"
+	"raftlab/bench/internal/report/findings"
 	"raftlab/bench/internal/report/tables"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
@@ -18,53 +19,49 @@ import (
 func TestFsyncsPerOperationHaveNoColumn(t *testing.T) {
 	r := reporttest.ReportOfVariants("batching", "batching=a", "batching=b")
 	r.Summary.Variants[0].Metrics[results.MetricFsyncs] = stats.Estimate{Center: 0.2, N: 4}
-	assert.NotContains(t, tables.ShownMetrics(r, false), results.MetricFsyncs)
+	assert.NotContains(t, tables.Variants(r)[0].Headings(), "fsyncs/op")
 }
 
-func TestManyConditionsBecomeSubheadings(t *testing.T) {
+func TestLoadsThatAreNotComparedShareOneGroup(t *testing.T) {
 	r := reporttest.ReportOfVariants("clients link-delay disk-delay",
 		"clients=1 link-delay=0s disk-delay=0s", "clients=2 link-delay=1ms disk-delay=1ms")
-	r.Run.Variants[0].Baseline = false // the loads are not compared
+	r.Run.Variants[0].Baseline = false
 	reporttest.Replan(r)
-	assert.Equal(t, []string{"clients=1 link-delay=0s disk-delay=0s"}, tables.Brief(r, 10)[0].Rows[0])
+	assert.Equal(t, "2 clients, link-delay=1ms, disk-delay=1ms", tables.Brief(r, 10)[0].Rows[1][0])
 }
 
-// A change follows the column of its metric, and a dot plot shows that metric.
+// A change follows the column of its metric.
 func TestClosedAndOpenLoopsGetATableEach(t *testing.T) {
 	r := reporttest.NewReport(runtest.BothLoops())
 	brief := tables.Brief(r, 10)
 	references := tables.References(r)
-	page := tables.VariantsSection(r).Blocks
 	require.Len(t, brief, 2)
 	require.Len(t, references, 2)
-	for i, want := range []struct{ metric, best, control string }{
-		{metric: "ops/s", best: "batching=greedy", control: "v03"},
-		{metric: "p99", best: "batching=linger", control: "v06"},
+	for i, want := range []struct{ metric, control string }{
+		{metric: "ops/s", control: "v03"},
+		{metric: "p99", control: "v06"},
 	} {
-		assert.Equal(t, want.metric, brief[i].Columns[2].Heading)
-		assert.Len(t, brief[i].Rows, 2)
+		assert.Equal(t, want.metric, brief[i].Columns[1].Heading)
+		assert.Len(t, cellsOf(t, brief[i], "batching"), 2)
 
-		variants := page[i].(doc.ExpandableTable)
-		assert.Equal(t, want.metric, variants.Columns[0].Heading)
-		require.Len(t, variants.Groups, 1)
-		assert.Equal(t, want.best, variants.Groups[0].Rows[0].Name)
-
-		assert.Equal(t, want.metric, references[i].Columns[0].Heading)
-		assert.Equal(t, want.control, references[i].Groups[0].Rows[0].ID)
+		controls := references[i].(doc.Table)
+		assert.Equal(t, want.metric, controls.Columns[1].Heading)
+		assert.Equal(t, want.control, controls.Extras[0].ID)
 	}
 
 	assert.Equal(t, "Compared by p99 latency", brief[1].Title)
 
-	r.Answer.Results[0].Pair = nil // which an abridged table keeps
+	r.Findings.Tables[0].Rows[1].Priority = doc.Useful
 	abridged := tables.Brief(r, 3)
-	assert.Len(t, abridged[0].Rows, 1, "the limit is for all tables together")
-	assert.Len(t, abridged[1].Notes, 1)
+	assert.Len(t, cellsOf(t, abridged[0], "batching"), 1, "the limit is for all tables together")
+	assert.Len(t, abridged[0].Notes, 1)
 }
 
 // The load of one operation type would have no value in a column of put-p99.
 func TestMixedAndPlainOpenLoopsGetATableEach(t *testing.T) {
 	r := reporttest.NewReport(runtest.BothLoops())
 	r.Answer.Results[0].Metric = "put-" + results.MetricP99
+	r.Findings = findings.OfComparison(r)
 	brief := tables.Brief(r, 10)
 	require.Len(t, brief, 2)
 	assert.Equal(t, "Compared by put p99 latency", brief[0].Title)
@@ -85,5 +82,5 @@ func TestAbridgedTableKeepsTiedVariants(t *testing.T) {
 	for _, row := range tables.Brief(reporttest.NewReport(run), 3)[0].Rows {
 		names = append(names, row[0])
 	}
-	assert.Equal(t, []string{"a=w", "a=y", "a=z"}, names)
+	assert.Equal(t, []string{"w", "y", "z"}, names)
 }

@@ -2,6 +2,7 @@ package tables
 
 import (
 	"cmp"
+	"slices"
 
 	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/analysis/answer/stage"
@@ -12,6 +13,41 @@ import (
 	"raftlab/bench/internal/report/profiles"
 	"raftlab/bench/internal/results/param"
 )
+
+// Expandable returns the tables of variants for a page, on which each row expands into its details.
+func Expandable(r *report.Report) []doc.Block {
+	if len(r.Findings.Tables) == 0 {
+		return nil
+	}
+	return append(withDetails(r, r.Findings.Tables),
+		doc.Paragraph{Text: "Expand a row for its details.", Tone: doc.Soft},
+		doc.Properties{Layout: doc.Legend, Items: legend(r)},
+	)
+}
+
+// References is like [Expandable] for the variants that are measured only for reference, such as the A/A controls.
+func References(r *report.Report) []doc.Block { return withDetails(r, references(r)) }
+
+func withDetails(r *report.Report, contents []report.Table) []doc.Block {
+	var blocks []doc.Block
+	columns, timeSeries := allColumns(r), plot.TimeSeries(r)
+	for _, content := range contents {
+		t := build(r, content)
+		for i, extras := range t.Extras {
+			if extras.ID != "" {
+				extras.Details = variantDetails(r, r.Variant(extras.ID), columns, timeSeries[extras.ID])
+				t.Extras[i] = extras
+			}
+		}
+		blocks = append(blocks, t)
+	}
+	return blocks
+}
+
+// allColumns returns the columns of everything that a variant's details can list.
+func allColumns(r *report.Report) []column {
+	return slices.Concat(metricColumns, stageColumns(r), nodeColumns())
+}
 
 // variantDetails returns what the page shows when a variant's row is expanded.
 func variantDetails(r *report.Report, v *answer.VariantSummary, columns []column, timeSeries doc.Charts) []doc.Block {
@@ -33,14 +69,16 @@ func variantDetails(r *report.Report, v *answer.VariantSummary, columns []column
 	}
 }
 
-// loadDetailsSection replaces the table of variants if there is only one, whose figures lead the
-// page.
-func loadDetailsSection(r *report.Report, columns []column) doc.Section {
+// LoadSection has the details of the only variant of a run whose figures lead the page. It is empty for other runs.
+func LoadSection(r *report.Report) doc.Section {
+	if r.Findings.Figures == nil {
+		return doc.Section{}
+	}
 	v := &r.Summary.Variants[0]
 	return doc.Section{ID: "details", Title: "Details", Detail: doc.Full, Blocks: []doc.Block{
 		describeFailure(v),
 		plot.TimeSeries(r)[v.Variant.ID],
-		doc.Fold{Title: "All metrics", Blocks: []doc.Block{detailedMetrics(r, v, columns)}},
+		doc.Fold{Title: "All metrics", Blocks: []doc.Block{detailedMetrics(r, v, allColumns(r))}},
 	}}
 }
 
@@ -69,11 +107,11 @@ func detailedMetrics(r *report.Report, v *answer.VariantSummary, columns []colum
 
 // sideEffects lists the comparisons with the baseline that count beside the primary metric.
 func sideEffects(c *answer.Comparison) doc.Properties {
-	list := doc.Properties{Title: "Side effects " + deltaHeading}
+	list := doc.Properties{Title: "Side effects vs baseline [" + phrase.CILabel + "]"}
 	for _, effect := range c.SideEffects {
-		cell := changeCell(&effect)
+		change, interval := phrase.ChangeCells(&effect)
 		list.Items = append(list.Items,
-			doc.Property{Name: columnOf(effect.Metric).Name, Value: cell.Text, Range: cell.Range, Tone: cell.Tone})
+			doc.Property{Name: columnOf(effect.Metric).Name, Value: change, Range: interval, Tone: VerdictTones[effect.Verdict]})
 	}
 	return list
 }
@@ -102,8 +140,8 @@ var storageDescriptions = map[string]string{
 	param.StorageMemory.Value: "the Raft log is in memory",
 }
 
-// Legend explains the values of target, calls and storage, for those that the run varies.
-func Legend(r *report.Report) []doc.Property {
+// legend explains the values of target, calls and storage, for those that the run varies.
+func legend(r *report.Report) []doc.Property {
 	var legend []doc.Property
 	add := func(s param.Setting[string], describe func(value string) string) {
 		values := r.ValuesOf(s.Name)
@@ -124,12 +162,4 @@ func Legend(r *report.Report) []doc.Property {
 	add(param.Calls, func(value string) string { return phrase.Calls(value).Description })
 	add(param.Storage, func(value string) string { return storageDescriptions[value] })
 	return legend
-}
-
-// annotation returns the small print below a variant's name on the page.
-func annotation(v *answer.VariantSummary) string {
-	if v.Limit == nil && (v.Failed || v.NotDurable || v.MissesRate()) { // a limit has a column of its own
-		return v.Status()
-	}
-	return ""
 }

@@ -2,8 +2,6 @@ package tables
 
 // The tests are in an external package, because their fixtures import this one.
 var (
-	FormatStageTime  = formatStageTime
-	LimitsHit        = countLimitsHit
-	MeasuredVariants = measuredVariants
-	RangeHeading     = rangeHeading
+	FormatStageTime = formatStageTime
+	LimitsHit       = countLimitsHit
 )

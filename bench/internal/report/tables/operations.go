@@ -75,11 +75,11 @@ func operationRow(r *report.Report, v *answer.VariantSummary, op string, percent
 	for _, percentile := range percentiles {
 		row = append(row, MetricCell(v, op+"-"+percentile+"-latency-ns").PlainText())
 	}
-	var delta Cell
+	var change, interval string
 	if c := r.ComparisonOf(v.Variant.ID).ForOperation(op); c != nil && c.HasEvidence() {
-		delta = changeCell(c)
+		change, interval = phrase.ChangeCells(c)
 	}
-	return append(row, delta.Text, delta.Range)
+	return append(row, change, interval)
 }
 
 // operationDeltaHeading names the latency by which operation types are compared with the baseline,

@@ -81,31 +81,23 @@ func commonLimits(variants []*answer.VariantSummary) []string {
 
 // resourcesTable has a row for each variant that worked, unless its cells in all columns are empty.
 func resourcesTable(r *report.Report, columns []doc.Column, cellsOf func(*answer.VariantSummary) []string) doc.Table {
-	t := doc.Table{Columns: append(doc.TextColumns("variant"), columns...)}
-	for _, group := range measuredVariants(r, r.Answer.Results, false).Groups {
-		title := group.Title
-		for _, row := range group.Rows {
-			v := row.VariantSummary
-			cells := cellsOf(v)
-			if !v.Worked() || strings.Join(cells, "") == "" {
-				continue
-			}
-			for i := range cells {
-				cells[i] = cmp.Or(cells[i], doc.Missing)
-			}
-			if title != "" {
-				t.AddRow(title)
-				title = ""
-			}
-			name := row.Name
-			if row.needsConditions(&group) {
-				name = r.Label(v)
-			}
-			t.AddRow(append([]string{name}, cells...)...)
+	var rows []report.Row
+	for _, content := range r.Findings.Tables {
+		rows = append(rows, xslices.Filter(content.Rows, func(row report.Row) bool {
+			return r.Variant(row.Variant).Worked() && strings.Join(cellsOf(r.Variant(row.Variant)), "") != ""
+		})...)
+	}
+	t, addRow := newTable(r, rows)
+	t.Columns = append(t.Columns, columns...)
+	for _, row := range rows {
+		cells := cellsOf(r.Variant(row.Variant))
+		for i := range cells {
+			cells[i] = cmp.Or(cells[i], doc.Missing)
 		}
+		addRow(row, cells...)
 	}
 	t.DropEmptyColumns()
-	return t
+	return *t
 }
 
 // minNotableUtilization is the utilization below which a resource explains nothing, even if it is the busiest.
@@ -188,7 +180,7 @@ func resourceName(r results.Resource) string {
 }
 
 // onlySplits reports whether a limit has divided a variant's work into pieces that did not wait for each
-// other, which is its purpose. [LimitCell] reports the messages that could not be split.
+// other, which is its purpose. The table of variants reports the messages that could not be split.
 func onlySplits(limit string, v *answer.VariantSummary) bool {
 	pipelinesChunks := !v.Variant.LeaderHas(param.TransportUnary)
 	syncsEachBatch := v.Variant.LeaderHas(param.LoopSerial) && v.Variant.LeaderHas(param.StorageWAL)

@@ -55,8 +55,8 @@ func TestComparisonNamesTheBusiestResources(t *testing.T) {
 	)
 	page := reporttest.VisibleText(reporttest.RenderHTML(t, r))
 	for _, text := range []string{reporttest.RenderText(t, r), page} {
-		assert.Contains(t, reporttest.Unwrap(text), "variant busiest resource writes/fsync limits hit "+
-			"batching=greedy CPU 97% 12 – batching=none link 1→2 99% – grpc-window")
+		assert.Contains(t, reporttest.Unwrap(text), "batching busiest resource writes/fsync limits hit "+
+			"greedy CPU 97% 12 – none link 1→2 99% – grpc-window")
 	}
 	assert.Contains(t, reporttest.RenderHTML(t, r), "CPU 97%, link 1→3 9%", "the details have all resources")
 	assert.Contains(t, reporttest.Unwrap(reporttest.RenderJSON(t, r)),
@@ -74,7 +74,7 @@ func TestComparisonOmitsWhatTellsNoVariantApart(t *testing.T) {
 
 func TestSplittingIsNotReportedAsALimit(t *testing.T) {
 	text := reporttest.Unwrap(reporttest.RenderText(t, resourcesReport(resourceUse{cpu: 0.97}, resourceUse{cpu: 0.5})))
-	assert.Contains(t, text, "variant busiest resource batching=greedy CPU 97% batching=none CPU 50%")
+	assert.Contains(t, text, "batching busiest resource greedy CPU 97% none CPU 50%")
 }
 
 func TestSplittingIsReportedIfItCostsRoundTrips(t *testing.T) {

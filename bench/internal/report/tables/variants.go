@@ -4,233 +4,188 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
-	"raftlab/bench/internal/report/doc/chart"
-	"raftlab/bench/internal/report/plot"
+	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/param"
 	"raftlab/bench/internal/stats"
+	"raftlab/internal/xslices"
 )
 
-// VariantsSection lists all measured variants on the page, each with its details.
-func VariantsSection(r *report.Report) doc.Section {
-	if len(r.Answer.Results) == 0 {
-		return doc.Section{}
-	}
-	if r.Findings.Figures != nil {
-		return loadDetailsSection(r, shownColumns(r, PrimaryMetric(r)))
-	}
-	var tables []doc.ExpandableTable
-	for _, all := range resultsByTable(r) {
-		tables = append(tables, expandableTable(r, measuredVariants(r, all, r.Findings.Chart == nil)))
-	}
-	help := "Expand a row for its details."
-	if slices.ContainsFunc(tables, func(t doc.ExpandableTable) bool { return t.PlotTitle != "" }) {
-		help += " The axis of the dot plot does not always start at zero."
-	}
-	sideCurves := plot.CurveSections(r, true)
-	return doc.Section{ID: "variants", Title: "Variants", Detail: doc.Full, Blocks: append(doc.Blocks(tables),
-		doc.Paragraph{Text: help, Tone: doc.Soft},
-		doc.Properties{Layout: doc.Legend, Items: Legend(r)},
-		doc.Fold{Title: fmt.Sprintf("Curves (%d)", len(sideCurves)), Blocks: doc.Blocks(sideCurves)},
-	)}
-}
-
-// References lists the variants that are measured only for reference, such as the A/A
-// controls. Each has the columns of its baseline.
-func References(r *report.Report) []doc.ExpandableTable {
-	byTable := resultsByTable(r)
-	if len(byTable) == 0 {
-		byTable = append(byTable, nil) // references need no result
-	}
-	tableOf := func(id string) int {
-		hasVariant := func(result answer.Result) bool { return slices.Contains(result.Variants(), id) }
-		return max(0, slices.IndexFunc(byTable, func(all []answer.Result) bool {
-			return slices.ContainsFunc(all, hasVariant)
-		}))
-	}
-	var tables []doc.ExpandableTable
-	for n, all := range byTable {
-		var group variantGroup
-		for i := range r.Summary.Variants {
-			v := &r.Summary.Variants[i]
-			if v.Variant.Role != results.RoleMeasured && tableOf(r.ComparisonOf(v.Variant.ID).Baseline) == n {
-				group.Rows = append(group.Rows, variantRow{VariantSummary: v})
-			}
-		}
-		if len(group.Rows) > 0 {
-			list := newVariantList(r, all)
-			list.Groups = []variantGroup{group}
-			tables = append(tables, expandableTable(r, list))
-		}
+// Variants returns the tables of variants with all their rows.
+func Variants(r *report.Report) []doc.Table {
+	var tables []doc.Table
+	for _, content := range r.Findings.Tables {
+		tables = append(tables, build(r, content))
 	}
 	return tables
 }
 
-func expandableTable(r *report.Report, list variantList) doc.ExpandableTable {
-	t := doc.ExpandableTable{Subject: "variant", PlotTitle: list.PlotTitle}
-	for _, c := range list.Columns {
-		t.Columns = append(t.Columns, doc.Column{Heading: c.Name, Hint: c.Title})
+// Brief is like [Variants] for the brief report. If there are more than maxRows rows, it has only the essential ones.
+func Brief(r *report.Report, maxRows int) []doc.Table {
+	rowsFrom := func(t report.Table, lowest doc.Priority) []report.Row {
+		return xslices.Filter(t.Rows, func(row report.Row) bool { return row.Priority >= lowest })
 	}
-	timeSeries := plot.TimeSeries(r)
-	for _, group := range list.Groups {
-		rows := doc.RowGroup{Title: group.Title}
-		if group.Plot != nil {
-			rows.Axis = group.Plot.AxisHTML()
-		}
-		for _, v := range group.Rows {
-			row := doc.Row{
-				ID:      v.Variant.ID,
-				Name:    v.Name,
-				Remark:  annotation(v.VariantSummary),
-				Details: variantDetails(r, v.VariantSummary, list.detailColumns, timeSeries[v.Variant.ID]),
-			}
-			if group.Plot != nil {
-				row.Plot = group.Plot.DotHTML(v.Plotted)
-			}
-			switch {
-			case v.Variant.Role != results.RoleMeasured:
-				row.Name = r.FullName(v.VariantSummary)
-			case v.needsConditions(&group) || row.Name == "":
-				row.Name = cmp.Or(r.Label(v.VariantSummary), r.FullName(v.VariantSummary))
-			}
-			if v.IsGood {
-				row.Highlight = "recommended"
-			}
-			for _, c := range list.Columns {
-				row.Cells = append(row.Cells, doc.Cell(c.cell(v.VariantSummary)))
-			}
-			rows.Rows = append(rows.Rows, row)
-		}
-		t.Groups = append(t.Groups, rows)
+	total := 0
+	for _, content := range r.Findings.Tables {
+		total += len(rowsFrom(content, doc.Useful))
 	}
-	return t
+	var tables []doc.Table
+	for _, content := range r.Findings.Tables {
+		content.Rows = rowsFrom(content, doc.Useful)
+		if essential := rowsFrom(content, doc.Essential); total > maxRows && len(essential) < len(content.Rows) {
+			content.Notes = append(slices.Clip(content.Notes), fmt.Sprintf(
+				"Only baselines, the best variants and their rivals are shown; the HTML report has all %d.", len(content.Rows)))
+			content.Rows = essential
+		}
+		tables = append(tables, build(r, content))
+	}
+	return tables
 }
 
-// variantList holds variants with their columns. expandableTable converts it for the page, and
-// variantsTable for the brief report.
-type variantList struct {
-	Columns   []column // of the main table
-	Groups    []variantGroup
-	PlotTitle string // the metric of the dot plot; empty if there is none
+// barWidth is the length of the longest bar of a group, in characters.
+const barWidth = 12
 
-	detailColumns []column
-}
+// build is the only function that formats a table of variants. It omits the columns that have no value.
+func build(r *report.Report, content report.Table) doc.Table {
+	primary := columnOf(content.Metric)
+	others := furtherColumns(r, content.Metric)
+	t, addRow := newTable(r, content.Rows)
+	t.Title, t.Notes = content.Title, content.Notes
 
-// variantGroup holds the variants of one result.
-type variantGroup struct {
-	Title string         // the conditions of the result
-	Plot  *chart.DotPlot // nil if there is nothing to compare
-	Rows  []variantRow
-}
-
-type variantRow struct {
-	*answer.VariantSummary
-	Key        param.Key         // unlike that of the summary, it is empty only if the variant chooses no compared setting
-	Name       string            // Key as text
-	Conditions map[string]string // of its result
-	IsGood     bool              // it is to be used
-	IsBaseline bool              // of the other rows
-	IsPaired   bool              // it is a side of the deciding pair
-	Plotted    stats.Estimate    // its dot in the group's Plot, or zero
-}
-
-// newVariantList returns an empty list with the columns for some results.
-func newVariantList(r *report.Report, all []answer.Result) variantList {
-	var list variantList
-	for _, c := range shownColumns(r, primaryMetricOf(r, all)) {
-		if c.section == "" {
-			list.Columns = append(list.Columns, c)
-		} else {
-			list.detailColumns = append(list.detailColumns, c)
+	var estimates []stats.Estimate
+	longest, lengths := map[string]float64{}, map[string]int{} // by group
+	for _, row := range content.Rows {
+		v := r.Variant(row.Variant)
+		estimates = append(estimates, v.Metrics[primary.Key])
+		if length := barLength(v, primary.Key); length > 0 {
+			longest[row.Group] = max(longest[row.Group], length)
+			lengths[row.Group]++
 		}
 	}
-	return list
+	// The interval of a change says more than those of its sides, because it is paired.
+	lacksInterval := func(row report.Row) bool {
+		return !row.IsBaseline && r.Variant(row.Variant).Worked() && (row.Change == nil || !row.Change.Ratio.HasInterval())
+	}
+	showsRanges := slices.ContainsFunc(content.Rows, lacksInterval)
+	rangePriority := doc.Useful
+	if slices.ContainsFunc(content.Rows, func(row report.Row) bool { return row.Change != nil }) {
+		rangePriority = doc.Minor
+	}
+
+	t.Columns = slices.Concat(t.Columns, []doc.Column{
+		{Heading: primary.Name, Hint: primary.Title, Numeric: true},
+		{Heading: phrase.IntervalHeading(estimates), Numeric: true, Priority: rangePriority},
+		{}, // the bars
+		{Heading: "change", Hint: "against the baseline, paired by repetition", Numeric: true},
+	}, doc.NumberColumns(phrase.CILabel, "max loss"))
+	for _, c := range others {
+		t.Columns = append(t.Columns, doc.Column{Heading: c.Name, Hint: c.Title, Numeric: true, Priority: c.priority})
+	}
+	t.Columns = append(t.Columns, doc.VerdictColumn(content.VerdictHeading)...)
+
+	for _, row := range content.Rows {
+		v := r.Variant(row.Variant)
+		cell := func(c *column) Cell {
+			if !v.Worked() {
+				return Cell{}
+			}
+			return c.cell(v)
+		}
+		var bar, spread string
+		if lengths[row.Group] > 1 {
+			bar = doc.Bar(barLength(v, primary.Key), longest[row.Group], barWidth)
+		}
+		if showsRanges {
+			spread = cell(primary).Range
+		}
+		change, interval := phrase.ChangeCells(row.Change)
+		if row.IsBaseline {
+			change = phrase.BaselineLabel
+		}
+		cells := []string{cell(primary).PlainText(), spread, bar, change, interval, row.MaxLoss}
+		for _, c := range others {
+			cells = append(cells, cell(&c).PlainText())
+		}
+		addRow(row, append(cells, row.Verdict)...)
+	}
+	t.DropEmptyColumns()
+	return *t
 }
 
-// needsConditions reports whether a row has conditions that the title of its group does not give. A table without
-// columns for them then names the row by its label.
-func (row *variantRow) needsConditions(group *variantGroup) bool {
-	return group.Title == "" && len(row.Conditions) > 0
+// barLength returns a variant's value of a metric, or 0 if that is only a bound or a range.
+func barLength(v *answer.VariantSummary, metric string) float64 {
+	if e := v.Metrics[metric]; v.Worked() && answer.IsExact(metric, e) {
+		return e.Center
+	}
+	return 0
 }
 
-// measuredVariants lists the variants of some results, with a group for each. Variants that are compared
-// with nothing share the first group. With a dot plot, each group is sorted from best to worst.
-func measuredVariants(r *report.Report, all []answer.Result, withPlot bool) variantList {
-	list := newVariantList(r, all)
-	var ungrouped variantGroup
-	for i := range all {
-		group := newVariantGroup(r, &all[i])
-		if len(group.Rows) == 1 {
-			ungrouped.Rows = append(ungrouped.Rows, group.Rows...)
+// maxListedSettings is the number of settings beyond which a reader cannot tell which value belongs to which.
+const maxListedSettings = 3
+
+// newTable returns a table that has only the column that names some rows. Its heading lists their settings, and its
+// cells the values, unless it would be unclear which is which. addRow adds one of the rows with its further cells,
+// after its subheading if that is new.
+func newTable(r *report.Report, rows []report.Row) (t *doc.Table, addRow func(report.Row, ...string)) {
+	settings := xslices.Filter(append([]string{""}, r.Run.Experiment.Axes...), func(name string) bool {
+		return slices.ContainsFunc(rows, func(row report.Row) bool { return row.Key.Has(name) })
+	})
+	hasGap := func(row report.Row) bool {
+		return !xslices.All(settings[:min(len(row.Key), len(settings))], row.Key.Has)
+	}
+	heading, nameOf := strings.Join(settings, ", "), listValues
+	if len(settings) == 0 || len(settings) > maxListedSettings || settings[0] == "" || slices.ContainsFunc(rows, hasGap) {
+		heading, nameOf = "variant", param.Key.Flags
+	}
+	t = &doc.Table{Columns: doc.TextColumns(heading), Extras: map[int]doc.RowExtras{}}
+
+	group := ""
+	return t, func(row report.Row, cells ...string) {
+		if row.Group != group {
+			group = row.Group
+			t.AddRow(group)
+		}
+		t.Extras[len(t.Rows)] = doc.RowExtras{ID: row.Variant, Tone: row.Tone}
+		t.AddRow(append([]string{cmp.Or(nameOf(row.Key), "default")}, cells...)...)
+	}
+}
+
+// listValues names a key below a heading that lists its settings.
+func listValues(key param.Key) string {
+	var values []string
+	for _, f := range key {
+		value := f.Cell()
+		if value != f.Note {
+			value = phrase.Aside(value, f.Note)
+		}
+		values = append(values, value)
+	}
+	return strings.Join(values, ", ")
+}
+
+// references returns the variants that are measured only for reference, such as the A/A controls, by their metric.
+func references(r *report.Report) []report.Table {
+	var all []report.Table
+	for i := range r.Summary.Variants {
+		v := &r.Summary.Variants[i]
+		if v.Variant.Role == results.RoleMeasured {
 			continue
 		}
-		if withPlot {
-			group.addDotPlot(&list.Columns[0])
-			list.PlotTitle = list.Columns[0].Title
+		change := r.ComparisonOf(v.Variant.ID)
+		metric := cmp.Or(change.Metric, results.MetricThroughput)
+		if len(all) == 0 || all[len(all)-1].Metric != metric {
+			all = append(all, report.Table{Metric: metric})
 		}
-		list.Groups = append(list.Groups, group)
+		row := report.Row{Variant: v.Variant.ID, Key: param.Key{{Value: r.FullName(v)}}, Change: change}
+		if v.Failed {
+			row.Verdict = v.Status()
+		}
+		all[len(all)-1].Rows = append(all[len(all)-1].Rows, row)
 	}
-	if len(ungrouped.Rows) > 0 {
-		list.Groups = slices.Insert(list.Groups, 0, ungrouped)
-	}
-	return list
-}
-
-func newVariantGroup(r *report.Report, result *answer.Result) variantGroup {
-	group := variantGroup{Title: r.FormatConditions(result.Conditions)}
-	comparedAxes := r.ComparedAxes(result)
-	for _, id := range result.Variants() {
-		v := r.Variant(id)
-		key := v.Key
-		if len(key) == 0 {
-			key = v.Variant.Key(comparedAxes...)
-		}
-		name := v.Variant.NoteElectionTimeout(key).Flags()
-		if name == "" && len(result.Variants()) > 1 && v.Variant.Baseline {
-			name = "baseline"
-		}
-		group.Rows = append(group.Rows, variantRow{
-			VariantSummary: v,
-			Key:            key,
-			Name:           name,
-			Conditions:     result.Conditions,
-			IsGood:         result.Recommends(id),
-			IsBaseline:     id == result.Baseline && len(result.Rows) > 1,
-			IsPaired:       result.IsPaired(id),
-		})
-	}
-	return group
-}
-
-// addDotPlot sorts the group's rows by a column, from best to worst, and plots it on one axis.
-func (g *variantGroup) addDotPlot(c *column) {
-	var estimates []stats.Estimate
-	baseline := 0.0
-	for i := range g.Rows {
-		row := &g.Rows[i]
-		if e := row.Metrics[c.Key]; !row.Failed && !results.IsFailedLatency(c.Key, e.Center) {
-			row.Plotted = e // a failure has no position
-		}
-		estimates = append(estimates, row.Plotted)
-		if row.IsBaseline && !row.Plotted.Scattered {
-			baseline = row.Plotted.Center
-		}
-	}
-
-	slices.SortStableFunc(g.Rows, func(a, b variantRow) int {
-		valueA := a.Plotted.Center
-		valueB := b.Plotted.Center
-		if c.HigherIsBetter || valueA == 0 || valueB == 0 { // failures go last
-			return cmp.Compare(valueB, valueA)
-		}
-		return cmp.Compare(valueA, valueB)
-	})
-
-	if len(g.Rows) > 1 && g.Rows[1].Plotted.Center != 0 { // a single dot has nothing to be compared with
-		g.Plot = chart.NewDotPlot(estimates, baseline, c.format)
-	}
+	return all
 }

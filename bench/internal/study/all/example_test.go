@@ -51,5 +51,5 @@ func Example() {
 	// design: choose among [v01 v02] by ops/s
 	// batching=greedy: 9147 ops/s, use
 	// batching=none: 5455 ops/s, avoid
-	// Keep batching=greedy. Its throughput is 68% higher than with none.
+	// Keep batching=greedy. With none, throughput is 40% lower.
 }

@@ -165,7 +165,7 @@ func TestPeakThroughputOfInterruptedRun(t *testing.T) {
 
 // Without a baseline, being listed first is no reason to recommend a variant.
 func TestFirstVariantIsRecommendedOnlyIfItWins(t *testing.T) {
-	for factor, want := range map[float64]string{0.5: "Use codec=a.", 1: "Use codec=a or b."} {
+	for factor, want := range map[float64]string{0.5: "Use codec=a.", 1: "Use codec=a: nothing beats it by 10%."} {
 		run := runtest.Comparison(runtest.Throughputs{
 			"codec=a": runtest.Quiet, "codec=b": runtest.Scaled(factor, runtest.Quiet),
 		})

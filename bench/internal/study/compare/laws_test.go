@@ -19,7 +19,6 @@ import (
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/export"
 	"raftlab/bench/internal/report/page"
-	"raftlab/bench/internal/report/tables"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/warning"
 	"raftlab/bench/internal/testsupport/runtest"
@@ -59,14 +58,16 @@ func drawConditions(t *rapid.T) func(runtest.Throughputs) *results.Run {
 	}
 }
 
-// readAdvice returns the values that the table of a report tells its reader to use and to avoid.
+// readAdvice returns the values that the table of a report calls good, beginning with its choice, and those to avoid.
 func readAdvice(r *report.Report) (good, avoid []string) {
-	for _, v := range report.WorkingVariants(r) {
-		switch advice := tables.AdviceCell(r, v).Text; {
-		case advice == "use":
-			good = append(good, v.Variant.Params["conns"])
-		case strings.HasPrefix(advice, "avoid"):
-			avoid = append(avoid, v.Variant.Params["conns"])
+	for _, row := range r.Findings.Tables[0].Rows {
+		switch word, _, _ := strings.Cut(row.Verdict, " ("); word {
+		case "use", "keep":
+			good = slices.Insert(good, 0, row.Key.Values())
+		case "as good":
+			good = append(good, row.Key.Values())
+		case "avoid":
+			avoid = append(avoid, row.Key.Values())
 		}
 	}
 	return good, avoid
@@ -74,14 +75,17 @@ func readAdvice(r *report.Report) (good, avoid []string) {
 
 // A conclusion names the setting once, fits into two lines, and tells to use what the table does.
 func TestConclusionIsBriefAndAgreesWithTheTable(t *testing.T) {
-	choice := regexp.MustCompile(`^(?:Use|Keep) ([^.]+)`)
+	choice := regexp.MustCompile(`^(?:Use|Keep) conns=(\d+)`)
 	rapid.Check(t, func(t *rapid.T) {
 		r := studytest.Report(drawConditions(t)(drawSpeeds(t, 0.15)))
 		conclusion := r.Conclusions()[0].Text
 		require.Equal(t, 1, strings.Count(conclusion, "conns"), conclusion)
 		require.LessOrEqual(t, len(conclusion), 2*(80-len("  => ")), conclusion)
 		good, _ := readAdvice(r)
-		require.ElementsMatch(t, good, regexp.MustCompile(`\d+`).FindAllString(choice.FindString(conclusion), -1), conclusion)
+		require.Equal(t, len(good) > 0, choice.MatchString(conclusion), conclusion)
+		if len(good) > 0 {
+			require.Equal(t, good[0], choice.FindStringSubmatch(conclusion)[1], conclusion)
+		}
 	})
 }
 
@@ -106,7 +110,7 @@ func TestCopyOfWinnerWithdrawsNoAdvice(t *testing.T) {
 		good, avoid := readAdvice(r)
 		require.Equal(t, avoidBefore, avoid, conclusion)
 		if scatter <= 0.01 {
-			require.Equal(t, append(goodBefore, "9"), good, conclusion)
+			require.ElementsMatch(t, append(goodBefore, "9"), good, conclusion)
 		}
 	})
 }
@@ -117,7 +121,7 @@ func TestTableHasTheBoundOfTheAdvice(t *testing.T) {
 	runtest.EditTrials(run, "v01", func(t *results.Trial) { t.Warnings.Add(warning.FollowerBehind.New()) })
 	r := studytest.Report(run)
 	text := strings.Join(strings.Fields(page.Digest(r).Text()), " ")
-	require.Regexp(t, `Use codec=b\. It has at least 2.0x the .* codec=b 2k \S+ 2.0x or better use`, text)
+	require.Regexp(t, `Use codec=b\. It has at least 2.0x the .* b 2k .* 2.0x or better .* use`, text)
 
 	// No format gives it an interval.
 	var document, encoded, table strings.Builder
@@ -137,8 +141,8 @@ func TestAdviceGivesTheLossThatTheTableHides(t *testing.T) {
 	run := runtest.Comparison(runtest.Throughputs{"a=w": runtest.Quiet, "a=x": half, "a=y": runtest.Quiet, "a=z": twice})
 	r := studytest.Report(runtest.WithTails(run, half, half, runtest.Quiet, twice))
 	var advice []string
-	for _, v := range report.WorkingVariants(r) {
-		advice = append(advice, tables.AdviceCell(r, v).Text)
+	for _, row := range r.Findings.Tables[0].Rows {
+		advice = append(advice, row.Verdict)
 	}
 	assert.Equal(t, []string{"trade-off", "avoid", "avoid (p99 2.0x)", "trade-off (p99 4.0x)"}, advice)
 }

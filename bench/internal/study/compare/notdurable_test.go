@@ -31,7 +31,7 @@ func TestEveryKindOfReportLabelsWhatIsNotDurable(t *testing.T) {
 		},
 		{
 			throughputs: runtest.Throughputs{"target=a": runtest.Quiet, "target=b": fast}, unsynced: []string{"v02"},
-			want: `[(>]not durable[)<]`,
+			want: `ms not durable|>not durable<`,
 		},
 		{
 			kind: results.RunLoad, throughputs: runtest.Throughputs{"": fast}, unsynced: []string{"v01"},

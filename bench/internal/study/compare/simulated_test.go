@@ -41,19 +41,19 @@ func TestSimulatedVerdicts(t *testing.T) {
 			want:    "Use a=2. Its throughput is 2.0x as high as with 1",
 		},
 		{opsPerS: map[string]float64{"clients=1": 1000, "clients=2": 1000}, want: "Throughput saturates"},
-		{opsPerS: map[string]float64{"a=x": 1000, "a=y": 1000}, want: "Use a=x or y. .* at most 1%"},
-		{opsPerS: map[string]float64{"a=x": 1000, "a=y": 1060}, want: "Use a=y or x. .* at most 6%"},
-		{opsPerS: map[string]float64{"a=x": 1000, "a=y": 970}, want: "Use a=x or y. .* at most 3%"},
+		{opsPerS: map[string]float64{"a=x": 1000, "a=y": 1000}, want: "Keep a=x: .* within 1%"},
+		{opsPerS: map[string]float64{"a=x": 1000, "a=y": 1060}, want: "Keep a=x: .* 6% higher"},
+		{opsPerS: map[string]float64{"a=x": 1000, "a=y": 970}, want: "Keep a=x. .* 3% lower"},
 		{opsPerS: map[string]float64{"tls=off": 1000, "tls=on": 1000}, want: "Throughput is .* with tls=on"},
 		{opsPerS: map[string]float64{"read=linearizable": 1000, "read=stale": 500}, want: "Trade-off"},
 		{opsPerS: map[string]float64{"read=follower": 500, "read=linearizable": 1000}, want: "Use read=linearizable"},
 		{
 			opsPerS: map[string]float64{"a=w": 1000, "a=x": 1000, "a=y": 2000, "a=z": 2001},
-			want:    "Use a=y or z. With y, throughput is 2.0x as high as with w",
+			want:    "Use a=y. It has 2.0x the throughput of w",
 		},
 		{
 			opsPerS: map[string]float64{"a=1": 500, "a=2": 1000, "a=3": 1000, "a=4": 1000},
-			want:    "Use a=2, 3 or 4. With 2, ",
+			want:    "Use a=2. ",
 		},
 	} {
 		r := studytest.Report(simulated(tt.opsPerS))
@@ -83,7 +83,7 @@ func TestMeasurementIsShownBesideItsSimulation(t *testing.T) {
 
 	text := strings.Join(strings.Fields(page.Digest(studytest.Report(run)).Text()), " ")
 	assert.Contains(t, text, "topology=multi-process, in real time: => Keep batching=greedy")
-	assert.Contains(t, text, "topology=simulated: => Use batching=greedy or none")
+	assert.Contains(t, text, "topology=simulated: => Keep batching=greedy: nothing beats it")
 	assert.Contains(t, text, "cores=2 for a simulated node")
 	assert.NotContains(t, text, "computing")
 	assert.Contains(t, text, "batching=greedy 200 ops/s 400 ops/s -50%")

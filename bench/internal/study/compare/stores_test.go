@@ -8,35 +8,34 @@ import (
 
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/report"
-	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/testsupport/fakestore"
 	"raftlab/bench/internal/testsupport/studytest"
 )
 
-// Each configuration of a store is a row, and only loads are columns.
+// Each configuration of a store is a row, and only loads are groups.
 func TestStoresTable(t *testing.T) {
 	for _, tt := range []struct {
-		name, source   string
-		headings, rows []string
+		name, source string
+		groups, rows []string
 	}{
 		{
-			name:     "two codecs",
-			source:   "vary: {codec: [proto, zero-copy], target: [raftkv, etcd], clients: [1, 64]}",
-			headings: []string{"ops/s", "clients=1", "clients=64"},
-			rows:     []string{"raftkv codec=proto", "etcd", "raftkv codec=zero-copy"},
+			name:   "two codecs",
+			source: "vary: {codec: [proto, zero-copy], target: [raftkv, etcd], clients: [1, 64]}",
+			groups: []string{"clients=1", "clients=64"},
+			rows:   []string{"raftkv codec=proto", "etcd", "raftkv codec=zero-copy"},
 		},
 		{
-			name:     "the default and another configuration under one load",
-			source:   "include: [{target: etcd}, {target: raftkv}, {target: raftkv, calls: batched}]",
-			headings: []string{"store", "ops/s"},
-			rows:     []string{"raftkv", "etcd", "raftkv calls=batched"},
+			name:   "the default and another configuration under one load",
+			source: "include: [{target: etcd}, {target: raftkv}, {target: raftkv, calls: batched}]",
+			groups: []string{""},
+			rows:   []string{"raftkv", "etcd", "raftkv calls=batched"},
 		},
 		{
-			name:     "a setting that only one load has",
-			source:   "include: [{target: [raftkv, etcd]}, {target: [raftkv, etcd], storage: wal}]",
-			headings: []string{"ops/s", "storage=memory", "storage=wal"},
-			rows:     []string{"raftkv", "etcd"},
+			name:   "a setting that only one load has",
+			source: "include: [{target: [raftkv, etcd]}, {target: [raftkv, etcd], storage: wal}]",
+			groups: []string{"default settings", "storage=wal"},
+			rows:   []string{"raftkv", "etcd"},
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -48,17 +47,15 @@ func TestStoresTable(t *testing.T) {
 			r := &report.Report{Run: studytest.Simulate(t, e, 1)}
 			all.Analyze(r)
 
-			table := r.Findings.Tables[0]
-			assert.Equal(t, tt.headings, table.Headings())
-			var names []string
-			for i, row := range table.Rows {
-				names = append(names, row[0])
-				assert.NotContains(t, row, doc.Missing)
-				if i > 0 {
-					assert.Contains(t, row[1], "(", "it is compared with the first row")
-				}
+			names := map[string][]string{}
+			for _, row := range r.Findings.Tables[0].Rows {
+				names[row.Group] = append(names[row.Group], row.Key.Flags())
+				assert.NotEqual(t, row.IsBaseline, row.Change != nil, "it is compared with the baseline")
 			}
-			assert.Equal(t, tt.rows, names)
+			assert.Len(t, names, len(tt.groups))
+			for _, group := range tt.groups {
+				assert.ElementsMatch(t, tt.rows, names[group], "%q in %q", group, names)
+			}
 		})
 	}
 }

@@ -28,7 +28,7 @@ func TestNoAdviceOnUnexercisedSettings(t *testing.T) {
 		lanes    = "vary: {lanes: [shared, split]}; baseline: {lanes: shared}"
 		zstd     = "vary: {compression: [none, zstd]}; baseline: {compression: none}"
 	)
-	const exercised = "^Use .* or " // the variants are equally fast
+	const exercised = "^(Use|Keep) .*: nothing beats it" // the variants are equally fast
 	cut := counters{"batch_size_reached": 9, "append_size_reached": 9, "inflight_size_reached": 9}
 	split := counters{"chunk_size_reached": 1}
 	for _, tt := range []struct {
@@ -53,7 +53,7 @@ func TestNoAdviceOnUnexercisedSettings(t *testing.T) {
 		},
 		{
 			name: "derived value is reached", source: messages, counters: split,
-			slow: "max-message-size=64KiB", want: "^Keep max-message-size=4MiB. .* with 64KiB",
+			slow: "max-message-size=64KiB", want: "^Keep max-message-size=4MiB. With 64KiB",
 		},
 		{name: "paced", source: chunks, counters: counters{"chunk_entries_proposed": 2}, want: exercised},
 		{name: "older build", source: chunks, missing: "chunk_size_reached", want: exercised},
@@ -167,7 +167,7 @@ func TestNoAdviceOnUnexercisedSettings(t *testing.T) {
 			source: "include: [{batching: [greedy, none]}, {batch-size: 1MiB}]; " +
 				"baseline: {batching: greedy, batch-size: 8MiB}",
 			counters: counters{"proposals_batched": 100},
-			want:     `^Keep .* with none. No advice on batch-size=1MiB: `,
+			want:     `^Keep .* With none, .* lower. No advice on batch-size=1MiB: `,
 		},
 		{
 			name: "beside a stall", source: "vary: {chunking: [fragment, reactive, none]}; baseline: {chunking: fragment}",

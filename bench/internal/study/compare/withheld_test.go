@@ -19,6 +19,7 @@ import (
 	"raftlab/bench/internal/report/plot"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/warning"
+	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/study/compare"
 	"raftlab/bench/internal/study/gate"
 	"raftlab/bench/internal/testsupport/reporttest"
@@ -50,7 +51,7 @@ func outputsOf(t *testing.T, run *results.Run) map[string]string {
 }
 
 // statedP99 matches the value of a p99 in any format, or the heading of its column.
-const statedP99 = `p99 \d|p99 latency (is|differs|\d)|variant[ |]+p99|"p99-latency-ns": \{|p99 \(ms\)=`
+const statedP99 = `p99 \d|p99 latency (is|differs|\d)|codec[ |]+p99|"p99-latency-ns": \{|p99 \(ms\)=`
 
 func TestPercentileWithFewSamplesIsInNoOutput(t *testing.T) {
 	for opsPerS, want := range map[float64]string{300: "p99", 100: "p90", 10: "p50", 3: "max"} { // in 4 s
@@ -150,15 +151,12 @@ func TestCurveHasTheRangeOfFewTrials(t *testing.T) {
 	assert.Equal(t, "min–max", phrase.BandHeading(&curve, results.MetricBytesPerSecond))
 }
 
-// compareRuns returns the output of "raftbench compare", without verdicts.
+// compareRuns returns the output of "raftbench compare".
 func compareRuns(t *testing.T, a, b *report.Report) string {
 	t.Helper()
-	noVerdict := func([2]*results.Run, [2]string, int) answer.Comparison {
-		return answer.Comparison{Metric: results.MetricThroughput}
-	}
-	d, err := diff.Digest(diff.Side{Reports: []*report.Report{a}}, diff.Side{Reports: []*report.Report{b}}, noVerdict)
+	c, err := diff.Match(diff.Side{Reports: []*report.Report{a}}, diff.Side{Reports: []*report.Report{b}})
 	require.NoError(t, err)
-	return reporttest.Render(t, d.WriteText)
+	return reporttest.RenderText(t, all.NewReport("", c.Merge(0)))
 }
 
 // limitedByCPU returns a simulated comparison in which the CPU limits the baseline and a variant.
@@ -178,7 +176,7 @@ func TestRatioOfUpperBoundsHasOnlyADirection(t *testing.T) {
 		variant []float64
 		want    string
 	}{
-		{variant: runtest.Scaled(0.72, runtest.Quiet), want: "Keep a=x. Its throughput is higher than with y."},
+		{variant: runtest.Scaled(0.72, runtest.Quiet), want: "Keep a=x. With y, throughput is lower."},
 		{variant: runtest.Scaled(3, runtest.Quiet), want: "Use a=y. Its throughput is higher than with x."},
 		{variant: runtest.MayGain, want: "throughput may be lower or higher than with x."},
 		{variant: runtest.Scaled(0.72, runtest.Quiet)[:1], want: "throughput is lower than with x (one trial)."},
@@ -194,7 +192,7 @@ func TestRatioOfUpperBoundsHasOnlyADirection(t *testing.T) {
 
 	a := reporttest.NewReport(limitedByCPU(runtest.Quiet, runtest.Quiet))
 	b := reporttest.NewReport(limitedByCPU(runtest.Quiet, runtest.Scaled(0.72, runtest.Quiet)))
-	assert.Regexp(t, `at most 1k +at most 720 +lower`, compareRuns(t, a, b))
+	assert.Regexp(t, `B +at most 720 .* lower \(6 trials\)`, compareRuns(t, a, b))
 }
 
 func TestWALOnTmpfsIsNoDisk(t *testing.T) {

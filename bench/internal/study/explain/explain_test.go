@@ -14,6 +14,7 @@ import (
 	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/lab"
 	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/page"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/request"
@@ -110,13 +111,15 @@ func (s system) load(t *testing.T) *study.Runner {
 	return load
 }
 
-// rowsOf returns the kind and the name of each change in the table.
+// rowsOf returns the kind and the name of each change in the terminal's table.
 func rowsOf(t *testing.T, r *report.Report) []string {
 	t.Helper()
 	require.Len(t, r.Findings.Tables, 1)
 	var rows []string
 	for _, row := range r.Findings.Tables[0].Rows[1:] {
-		rows = append(rows, row[0]+" "+row[1])
+		if row.Priority == doc.Essential {
+			rows = append(rows, row.Group+" "+row.Key.Flags())
+		}
 	}
 	return rows
 }

@@ -187,8 +187,9 @@ func TestWhatIsKnownIsTheResult(t *testing.T) {
 	record := explain.NewRecord(load)
 	r := reopen(t, record.Unfinished(errors.New("3 nodes need more memory")))
 	assert.True(t, r.Run.HasFindings())
-	assert.Contains(t, briefOf(t, r), "=> No trial was completed, so the arithmetic is the result. "+
-		"! INCOMPLETE: The screening was not completed: 3 nodes need more memory. By arithmetic ops/s clients=8 ")
+	assert.Regexp(t, "=> No trial was completed, so the arithmetic is the result. "+
+		"! INCOMPLETE: The screening was not completed: 3 nodes need more memory. .* By arithmetic ops/s clients=8 ",
+		briefOf(t, r))
 	assert.NotContains(t, briefOf(t, r), "errors", "no trial has counted them")
 
 	gains := map[string]float64{"lanes=shared": 2, "cores=4": 3, "calls=batched": 0.5, "packing=entry": 4}
@@ -206,7 +207,7 @@ func TestWhatIsKnownIsTheResult(t *testing.T) {
 	r = reopen(t, record.Unfinished(context.Canceled))
 	assert.Contains(t, briefOf(t, r), noAdvice+"The screening was not completed: it was interrupted.")
 	assert.Contains(t, briefOf(t, r), unconfirmed)
-	assert.Contains(t, briefOf(t, r), "may be luck. The HTML report has 1 more change.")
+	assert.Contains(t, briefOf(t, r), "may be noise. The HTML report has 1 more change.")
 	assert.Contains(t, pageOf(t, r), "throughput -50%")
 	assert.Equal(t, load.Run.Seed, r.Run.Seed)
 	require.Len(t, r.Run.Trials, 1)

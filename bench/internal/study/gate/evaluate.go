@@ -56,7 +56,7 @@ func (e *evaluator) evaluate() *answer.Gate {
 			var starts stats.OutlierCounts
 			// A load that the baseline cannot handle, such as oversized values, doesn't count.
 			if !baseline.NeverWorked() && !baseline.LacksByOverload(metric) {
-				if row.Warning == nil {
+				if row.Warning == nil && !run.Design.GroupOf(variant.ID).MayDrift {
 					starts = countSlowStarts(metric, v.Values(metric), baseline.Values(metric))
 					checkSlowStarts(g, &row, starts)
 				}
@@ -157,6 +157,12 @@ func (e *evaluator) evaluateRow(v, baseline *analysis.Samples, metric string) an
 	e.applyFailures(&row, v, baseline)
 	if row.Problem == nil {
 		row.Problem = measurementProblem(&row, v, baseline)
+	}
+	losesDurability := v.NotDurable && !baseline.NotDurable // no change in the machine explains that
+	if e.analyzer.Run.Design.GroupOf(v.Variant.ID).MayDrift && !losesDurability {
+		row.Ratio, row.IsBound, row.MaxLoss = row.Ratio.WithoutInterval(), false, nil
+		row.Status, row.Verdict = answer.GateInconclusive, stats.Inconclusive
+		row.Problem = &answer.Problem{Kind: answer.ProblemDrift}
 	}
 	return row
 }

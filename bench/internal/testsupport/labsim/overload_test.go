@@ -178,7 +178,7 @@ func TestOverloadedVariantIsExcluded(t *testing.T) {
 	}{
 		"--vary cache=off,large": {
 			report: `Use cache=large: no other variant handles this load\. ! cache=off is overloaded: it serves 100 of ` +
-				`130 ops/s .* cache=off at least \S+ ms – overloaded `,
+				`130 ops/s .* off at least \S+ ms .* overloaded `,
 		},
 		"--vary cache=off,large --metric ops/s":      {report: `Use cache=large\. Its throughput .* is overloaded`},
 		"--vary build=old,new":                       {report: `No variant handles this load`, code: 1},

@@ -129,7 +129,7 @@ var (
 		table caption thead tbody tr th td svg desc g path text circle rect line form label input a`)
 	inertAttributes = strings.Fields(`lang charset name content class id role tabindex title scope colspan open
 		width height viewbox viewBox d x y x1 x2 y1 y2 dy cx cy r stroke-width text-anchor type`)
-	inertStyle = regexp.MustCompile(`^(width:[\d.]+%|--rows: \d+)$`)
+	inertStyle = regexp.MustCompile(`^(width:[\d.]+%|--(rows|length): [\d.]+)$`)
 )
 
 // ActiveContent lists everything in a page that could make a browser fetch or run something.
@@ -165,13 +165,15 @@ func LegendTexts(legend []chart.Key) []string {
 
 var (
 	hiddenElement = regexp.MustCompile(`(?s)<(style|svg|details|head)\b.*?</(style|svg|details|head)>`)
+	variantsOrEnd = regexp.MustCompile(`(?s)<h2 id="variants".*Expand a row[^<]*|<h2 id="(details|profiles|checks)".*`)
 	anyTag        = regexp.MustCompile(`<[^>]*>`)
 	blockEnd      = regexp.MustCompile(`</(p|tr|h[1-3]|li|div)>`)
 )
 
-// VisibleText returns the text that a page shows above its table of variants, one block per line.
+// VisibleText returns the text that a page shows above its profiles and checks, one block per line. It omits the table
+// of variants.
 func VisibleText(page string) string {
-	page, _, _ = strings.Cut(page, `<h2 id="variants"`)
+	page = variantsOrEnd.ReplaceAllString(page, "")
 	var text strings.Builder
 	for _, block := range blockEnd.Split(hiddenElement.ReplaceAllString(page, " "), -1) {
 		if line := Unwrap(html.UnescapeString(anyTag.ReplaceAllString(block, " "))); line != "" {

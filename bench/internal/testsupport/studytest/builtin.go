@@ -35,6 +35,8 @@ func Simulate(t *testing.T, e *experiment.Experiment, seed uint64) *results.Run 
 		Axes:        matrix.Axes,
 		BuiltIn:     study.NewRun(e, matrix).Experiment.BuiltIn,
 		Metric:      e.Metric,
+		Columns:     e.Columns,
+		Reasons:     e.Reasons(),
 		Repetitions: e.Measure.Repetitions,
 	}}
 	random := rand.New(rand.NewPCG(seed, 1)) //nolint:gosec // reproducible test data

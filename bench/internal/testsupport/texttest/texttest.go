@@ -23,7 +23,7 @@ func CheckNarrow(t testing.TB, d doc.Document) {
 			assert.LessOrEqual(t, utf8.RuneCountInString(line), doc.MinTextWidth, line)
 		}
 	}
-	assert.NotRegexp(t, `\dk?\n *([nµm]?s|[KMG]?i?B)[ .,]`, text)
+	assert.NotRegexp(t, `\dk?\n *([nµm]?s|[KMG]?i?B)( \S|[.,])`, text)
 
 	countP99 := func(s string) int { return strings.Count(s, "p99") - strings.Count(s, "p99.9") }
 	assert.GreaterOrEqual(t, countP99(text), countP99(d.TextFor(1000)), text)

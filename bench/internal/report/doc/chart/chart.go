@@ -1,8 +1,8 @@
 // Package chart describes charts by their data, and draws them as SVG.
 //
 // A [Chart] holds values and wording, but no pixels. [Chart.HTML] draws it as a figure for a page,
-// and an [Image] draws one or several as a standalone file. A [DotPlot] is spread
-// over the rows of a table, and a [FlameGraph] consists of nested HTML elements. A [Sequence] is a
+// and an [Image] draws one or several as a standalone file. A [FlameGraph]
+// consists of nested HTML elements. A [Sequence] is a
 // sequence diagram, for a page or an image.
 //
 // Drawing escapes all text and does not modify a chart, so it is safe for concurrent use.

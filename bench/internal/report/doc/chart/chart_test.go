@@ -25,8 +25,7 @@ func TestAxis(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		lo := rapid.Float64Range(1e-3, 1e9).Draw(t, "lo")
 		hi := lo * rapid.Float64Range(1, 1e7).Draw(t, "factor")
-		dots := NewDotPlot([]stats.Estimate{{Center: hi, Lo: lo, Hi: hi}}, 0, nil)
-		for _, a := range []Axis{Linear(hi), Log(lo, hi), Fit(lo, hi), dots.x.Axis} {
+		for _, a := range []Axis{Linear(hi), Log(lo, hi), Fit(lo, hi)} {
 			require.LessOrEqual(t, a.At(0), lo*(1+epsilon))
 			require.GreaterOrEqual(t, a.At(1), hi*(1-epsilon))
 			r := a.Labeled("", humanize.Count).place(bottom, top, 0)
@@ -121,22 +120,6 @@ func TestStackedBars(t *testing.T) {
 		segments = append(segments, fmt.Sprint(s.Left, "+", s.Width, " ", s.FitsWide, s.FitsPhone))
 	}
 	assert.Equal(t, []string{"0+10 true false", "10+85 true true", "95+5 false false"}, segments)
-}
-
-func TestDotPlot(t *testing.T) {
-	wide := stats.Estimate{Center: 40, Lo: 20, Hi: 60}
-	p := NewDotPlot([]stats.Estimate{wide, {Center: 50}, {}}, 50, humanize.Count)
-	assert.Contains(t, wellFormed(t, p.AxisHTML()), `x="16" y="12" text-anchor="middle">20<`)
-	dot := wellFormed(t, p.DotHTML(wide))
-	assert.Contains(t, dot, `cx="110"`)
-	assert.Contains(t, dot, `d="M16 10H204"`, "the whole error bar")
-	assert.Contains(t, dot, `d="M157 0V20"`, "the baseline")
-	assert.Empty(t, p.DotHTML(stats.Estimate{}))
-}
-
-func TestDotPlotKeepsCloseValuesTogether(t *testing.T) {
-	p := NewDotPlot([]stats.Estimate{{Center: 37.95}, {Center: 38}}, 0, humanize.Count)
-	assert.InDelta(t, p.x.pixel(37.95), p.x.pixel(38), 3)
 }
 
 func drawImage(t *testing.T, img Image) string {

@@ -1,0 +1,152 @@
+package experiment
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"raftlab/bench/internal/results"
+	"raftlab/internal/cli"
+	"raftlab/kv/setting"
+)
+
+// This file has what an experiment adds to its report: labels, reasons and columns.
+
+// label has a few words for a value of an axis.
+type label struct {
+	Field
+
+	text string
+}
+
+// reasonEntry is the YAML representation of a [results.Reason].
+type reasonEntry struct {
+	Use, Avoid axisList
+	Because    string
+}
+
+// UnmarshalYAML implements yaml.Unmarshaler. The decoder would ignore an unknown key.
+func (r *reasonEntry) UnmarshalYAML(n *yaml.Node) error {
+	type fields reasonEntry
+	isValid := n.Kind == yaml.MappingNode
+	for pair := range slices.Chunk(n.Content, 2) {
+		isValid = isValid && slices.Contains([]string{"use", "avoid", "because"}, pair[0].Value)
+	}
+	if isValid {
+		if err := n.Decode((*fields)(r)); err != nil {
+			return err
+		}
+	}
+	if r.Because == "" || len(r.Use)+len(r.Avoid) == 0 {
+		return fmt.Errorf("line %d: expected a reason of the form {use: {NAME: VALUE}, because: TEXT}, "+
+			`with "use", "avoid" or both`, n.Line)
+	}
+	return nil
+}
+
+// reasonEntries is a YAML sequence of reasons.
+type reasonEntries []reasonEntry
+
+// UnmarshalYAML implements yaml.Unmarshaler. A single reason needs no list.
+func (l *reasonEntries) UnmarshalYAML(n *yaml.Node) error {
+	if n.Kind == yaml.SequenceNode {
+		return n.Decode((*[]reasonEntry)(l))
+	}
+	*l = make(reasonEntries, 1)
+	return n.Decode(&(*l)[0])
+}
+
+// resolveNotes validates the labels, reasons, columns and assumptions of a document whose variants are known.
+func (d *document) resolveNotes() error {
+	e := &d.Experiment
+	for _, entry := range d.Labels {
+		key, text, _ := strings.Cut(entry.Key, "=")
+		value, err := canonical(e.targets, key, text)
+		f := Field{Key: key, Value: value}
+		if err != nil || len(entry.Values) > 1 || !slices.Contains(slices.Concat(e.combinations()...), f) {
+			return fmt.Errorf(`line %d: cannot label %q; expected "NAME=VALUE: TEXT" for a value that the experiment varies`,
+				entry.line, entry.Key)
+		}
+		e.labels = append(e.labels, label{Field: f, text: entry.Values[0]})
+	}
+	for _, entry := range d.Reasons {
+		use, useErr := entry.Use.fields(e.targets)
+		avoid, avoidErr := entry.Avoid.fields(e.targets)
+		if err := errors.Join(useErr, avoidErr); err != nil {
+			return err
+		}
+		e.reasons = append(e.reasons, results.Reason{Use: use.Map(), Avoid: avoid.Map(), Because: entry.Because})
+	}
+	for i, name := range e.Columns {
+		key, err := results.ParseColumn(name)
+		if err != nil {
+			return err
+		}
+		e.Columns[i] = key
+	}
+	defaults := DefaultSettings(e.targets)
+	for _, key := range d.Assumes {
+		if _, isKnown := defaults.lookup(key); !isKnown {
+			return fmt.Errorf(`"assumes" has the unknown setting %q%s`, key, cli.DidYouMeanSetting(key, defaults.All()))
+		}
+		e.assumed = append(e.assumed, Axis{Key: key, Values: e.valuesOf(key)})
+	}
+	return nil
+}
+
+// valuesOf returns the distinct values that the experiment gives a setting, with "" for its default.
+func (e *Experiment) valuesOf(key string) []string {
+	distinct := map[string]bool{}
+	for _, values := range e.requestedValues() {
+		distinct[values[key]] = true
+	}
+	var values []string
+	for value := range distinct {
+		if value != "" && (Field{Key: key, Value: value}).isDefault(e.targets) {
+			value = ""
+		}
+		values = append(values, value)
+	}
+	slices.Sort(values)
+	return slices.Compact(values)
+}
+
+// BrokenAssumption returns the key of a setting that the experiment assumes and that a flag or a preset has changed,
+// on any node. It returns "" if there is none.
+func (e *Experiment) BrokenAssumption() string {
+	for _, assumed := range e.assumed {
+		for _, key := range slices.Sorted(maps.Keys(e.Origins)) {
+			if setting.NameOf(key) == assumed.Key && e.isOverridden(key) && !slices.Equal(e.valuesOf(key), assumed.Values) {
+				return key
+			}
+		}
+	}
+	return ""
+}
+
+// Reasons returns the reasons that the experiment gives, unless it has a [Experiment.BrokenAssumption].
+func (e *Experiment) Reasons() []results.Reason {
+	if e.BrokenAssumption() != "" {
+		return nil
+	}
+	return e.reasons
+}
+
+// labelVariants sets [results.Variant.Labels], unless the experiment has a [Experiment.BrokenAssumption].
+func (m *Matrix) labelVariants() {
+	if len(m.experiment.labels) == 0 || m.experiment.BrokenAssumption() != "" {
+		return
+	}
+	for _, v := range m.Measured() {
+		v.Labels = map[string]string{}
+		for _, l := range m.experiment.labels {
+			if key := v.NameOf(l.Key); v.Params[key] == l.Value {
+				v.Labels[key] = l.text
+			}
+		}
+	}
+}
