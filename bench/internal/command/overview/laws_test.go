@@ -371,10 +371,11 @@ func (o *outputs) checkTables(t *testing.T) {
 	assert.Equal(t, choices, strings.Count(o.page, `<tr class="is-better"`), "no other row says to use it")
 }
 
-// checkCompare checks the outputs of compare, without and with a limit, for two runs that did not depend on the machine.
+// checkCompare checks the outputs of compare, without and with a limit, as if the runs did not depend on the machine.
 func checkCompare(t *testing.T, a, b *report.Report) {
 	t.Helper()
-	c, err := diff.Match(diff.Side{Dir: a.Dir, Reports: []*report.Report{a}}, diff.Side{Dir: b.Dir, Reports: []*report.Report{b}})
+	side := func(r *report.Report) diff.Side { return diff.Side{Dir: r.Dir, Reports: []*report.Report{r}} }
+	c, err := diff.Match(side(a), side(b))
 	require.NoError(t, err)
 	merged := func(limit float64) *report.Report {
 		run := c.Merge(limit)

@@ -64,8 +64,9 @@ func latencyBlocks(r *report.Report, v *answer.VariantSummary) []doc.Block {
 	if histogram.Title != "" {
 		histogram.Title = phrase.Join(": ", r.TitleOf(v), histogram.Title)
 	}
+	apart := func(b doc.Block) doc.Section { return doc.Section{Blocks: []doc.Block{b}} }
 	return []doc.Block{
-		doc.InBrief(doc.Section{Blocks: []doc.Block{histogram}}, stages, doc.Section{Blocks: []doc.Block{findings.LeaderCPU(r)}}),
+		doc.InBrief(apart(histogram), stages, apart(findings.LeaderCPU(r))),
 		doc.InFull(doc.Columns{Wide: true, Blocks: []doc.Block{
 			plot.Figures(r.Run, []*chart.Chart{plot.Histogram(r, v)}), stages,
 		}}),

@@ -110,7 +110,8 @@ func TestSummarySaysWhatToChoose(t *testing.T) {
 func TestSummaryAccountsForEveryPart(t *testing.T) {
 	o := saveOverview(t, t.TempDir(), throughputID, chunkSizeID)
 	o.Plan[1].Skipped = "it has its own conditions"
-	assert.Contains(t, summaryOf(o), "Part 2: batching was skipped with these settings.\nPart 3: append-size was not measured.")
+	assert.Contains(t, summaryOf(o),
+		"Part 2: batching was skipped with these settings.\nPart 3: append-size was not measured.")
 }
 
 func TestSummaryLinksEachRowToItsPart(t *testing.T) {

@@ -118,7 +118,8 @@ func (w *writer) values(ids []string) string {
 		if e, isMeasured := w.Variant(id).Stated(metric.Key); isMeasured {
 			value = phrase.WithUnit(metric, e)
 		}
-		clauses = append(clauses, phrase.Aside(value+" with "+w.name(id), phrase.ChangeOrVerdict(w.result.Row(id).Comparison)))
+		change := phrase.ChangeOrVerdict(w.result.Row(id).Comparison)
+		clauses = append(clauses, phrase.Aside(value+" with "+w.name(id), change))
 	}
 	return metric.Quantity + " is " + humanize.List(clauses)
 }

@@ -37,7 +37,8 @@ func everyBlock(s func(string) string) Document {
 	}
 	variants := Table{
 		Columns: []Column{
-			{Heading: s("variant")}, {Heading: s("p99"), Hint: s("99th percentile"), Numeric: true},
+			{Heading: s("variant")},
+			{Heading: s("p99"), Hint: s("99th percentile"), Numeric: true},
 			{Heading: s("advice"), IsVerdict: true},
 		},
 		Rows: [][]string{{s("tls=off"), s("2 ms"), s("use")}, {s("tls=on"), s("3 ms"), ""}},

@@ -57,14 +57,20 @@ func build(r *report.Report, content report.Table) doc.Table {
 	t, addRow := newTable(r, content.Rows)
 	t.Title, t.Notes = content.Title, content.Notes
 
+	axisOf := func(row report.Row) string { // the bars of different loads are not compared
+		if len(r.Answer.Results) == 1 {
+			return ""
+		}
+		return row.Group
+	}
 	var estimates []stats.Estimate
-	longest, lengths := map[string]float64{}, map[string]int{} // by group
+	longest, lengths := map[string]float64{}, map[string]int{} // by axis
 	for _, row := range content.Rows {
 		v := r.Variant(row.Variant)
 		estimates = append(estimates, v.Metrics[primary.Key])
 		if length := barLength(v, primary.Key); length > 0 {
-			longest[row.Group] = max(longest[row.Group], length)
-			lengths[row.Group]++
+			longest[axisOf(row)] = max(longest[axisOf(row)], length)
+			lengths[axisOf(row)]++
 		}
 	}
 	// The interval of a change says more than those of its sides, because it is paired.
@@ -97,8 +103,8 @@ func build(r *report.Report, content report.Table) doc.Table {
 			return c.cell(v)
 		}
 		var bar, spread string
-		if lengths[row.Group] > 1 {
-			bar = doc.Bar(barLength(v, primary.Key), longest[row.Group], barWidth)
+		if lengths[axisOf(row)] > 1 {
+			bar = doc.Bar(barLength(v, primary.Key), longest[axisOf(row)], barWidth)
 		}
 		if showsRanges {
 			spread = cell(primary).Range

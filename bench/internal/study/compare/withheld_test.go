@@ -138,7 +138,8 @@ func TestScatteredThroughputHasNoMean(t *testing.T) {
 	assert.NotContains(t, outputsOf(t, withThroughputs("multi-process", 66, 374, 379))["terminal"], "-58%")
 
 	r := reporttest.NewReport(withThroughputs("multi-process", 66, 374, 379))
-	assert.Regexp(t, `class="line[^"]*" d="M[^"L]*M`, string(plot.Curve(r, &r.Summary.Curves[0]).HTML()), "a broken line")
+	curve := reporttest.ChartsOf(plot.CurveSections(r, false)[0].Blocks)[0]
+	assert.Regexp(t, `class="line[^"]*" d="M[^"L]*M`, string(curve.HTML()), "a broken line")
 
 	simulated := reporttest.NewReport(withThroughputs("simulated", 66, 374, 379))
 	assert.Regexp(t, `211 .*-58%`, reporttest.RenderText(t, simulated), "its trials differ only by chance")
