@@ -79,6 +79,11 @@ func (d *document) resolveNotes() error {
 		if err := errors.Join(useErr, avoidErr); err != nil {
 			return err
 		}
+		for _, f := range slices.Concat(use, avoid) {
+			if slices.Contains(e.axisKeys(), f.Key) && !slices.Contains(slices.Concat(e.combinations()...), f) {
+				return fmt.Errorf("a reason is about %s=%s, which no variant has", f.Key, f.Value)
+			}
+		}
 		e.reasons = append(e.reasons, results.Reason{Use: use.Map(), Avoid: avoid.Map(), Because: entry.Because})
 	}
 	for i, name := range e.Columns {

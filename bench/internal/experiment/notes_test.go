@@ -1,6 +1,8 @@
 package experiment
 
 import (
+	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -62,19 +64,35 @@ func TestFlagsThatBreakAnAssumptionRemoveTheWords(t *testing.T) {
 
 func TestInvalidAnnotations(t *testing.T) {
 	for source, want := range map[string]string{
-		"labels: {conns=3: many}":                          `line 3: cannot label "conns=3"`,
-		"labels: {conns: many}":                            `line 3: cannot label "conns"`,
-		"labels: {conns=2: [a, b]}":                        `line 3: cannot label "conns=2"`,
-		"labels: [conns]":                                  "line 3: expected a mapping",
-		"reasons: It is faster.":                           "line 3: expected a reason of the form",
-		"reasons: [{use: {conns: 2}}]":                     "line 3: expected a reason of the form",
-		"reasons: [{because: It is faster.}]":              "line 3: expected a reason of the form",
-		"reasons: [{use: {conns: 2}, because: a, b: c}]":   "line 3: expected a reason of the form",
-		"reasons: [{use: {cons: 2}, because: It is fast}]": `line 3: unknown setting "cons"`,
-		"columns: [p98]":                                   `column "p98" is not one of ops/s, `,
-		"assumes: [cons]":                                  `"assumes" has the unknown setting "cons"`,
+		"labels: {conns=3: many}":                           `line 3: cannot label "conns=3"`,
+		"labels: {conns: many}":                             `line 3: cannot label "conns"`,
+		"labels: {conns=2: [a, b]}":                         `line 3: cannot label "conns=2"`,
+		"labels: [conns]":                                   "line 3: expected a mapping",
+		"reasons: It is faster.":                            "line 3: expected a reason of the form",
+		"reasons: [{use: {conns: 2}}]":                      "line 3: expected a reason of the form",
+		"reasons: [{because: It is faster.}]":               "line 3: expected a reason of the form",
+		"reasons: [{use: {conns: 2}, because: a, b: c}]":    "line 3: expected a reason of the form",
+		"reasons: [{use: {cons: 2}, because: It is fast}]":  `line 3: unknown setting "cons"`,
+		"reasons: [{use: {conns: 3}, because: It is fast}]": "a reason is about conns=3, which no variant has",
+		"columns: [p98]":                                    `column "p98" is not one of ops/s, `,
+		"assumes: [cons]":                                   `"assumes" has the unknown setting "cons"`,
 	} {
 		_, err := Parse([]byte("name: x\nvary: {conns: [1, 2]}\n"+source), "x.yaml", NewRegistry())
 		assert.ErrorContains(t, err, want, source)
+	}
+}
+
+// A built-in experiment relies on windows that grow for its slow variants, so its copy needs them too.
+func TestCopyOfABuiltInExperimentIsMeasuredAlike(t *testing.T) {
+	files, err := filepath.Glob("experiments/*.yaml")
+	require.NoError(t, err)
+	require.NotEmpty(t, files)
+	for _, file := range files {
+		builtIn, err := Load(strings.TrimSuffix(filepath.Base(file), ".yaml"), NewRegistry())
+		require.NoError(t, err)
+		own, err := Parse([]byte(builtIn.Source), file, NewRegistry())
+		require.NoError(t, err)
+		assert.Equal(t, builtIn.Measure, own.Measure, file)
+		assert.False(t, own.IsExplicit("repetitions"), file)
 	}
 }

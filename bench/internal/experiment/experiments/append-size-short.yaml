@@ -30,3 +30,4 @@ reasons:
 assumes: [op, workload, clients, rate, think-time, key-size, value-size, storage, sync, append-size, append-count,
           packing, inflight-messages]
 measure: {warmup: 100ms, duration: 250ms, repetitions: 4, profile-duration: 0s}
+adaptive: true

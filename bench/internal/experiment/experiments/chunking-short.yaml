@@ -25,3 +25,4 @@ reasons:
 assumes: [op, workload, clients, rate, think-time, value-size, max-message-size, chunking]
 # The first writes of all clients make the largest append, so there is no warm-up.
 measure: {warmup: 0s, duration: 300ms, repetitions: 4, profile-duration: 0s}
+adaptive: true

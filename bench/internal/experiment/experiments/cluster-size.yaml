@@ -20,3 +20,4 @@ baseline: {nodes: 3}
 group-by: [value-size, clients]
 columns: [MB/s]
 measure: {warmup: 100ms, duration: 300ms, repetitions: 4}
+adaptive: true

@@ -17,3 +17,4 @@ vary:
 baseline: {compression: none}
 group-by: [link-bandwidth, value-compressibility]
 measure: {warmup: 200ms, duration: 1s, repetitions: 4}
+adaptive: true

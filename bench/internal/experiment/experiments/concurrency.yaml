@@ -10,3 +10,4 @@ vary:
   clients: [1, 16, 256, 1024]
 group-by: [calls]
 measure: {warmup: 300ms, duration: 1s, repetitions: 4}
+adaptive: true

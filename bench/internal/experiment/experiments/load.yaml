@@ -5,3 +5,4 @@
 name: load
 question: What throughput and latency does raftkv achieve under this load?
 measure: {warmup: 500ms, duration: 10s, interval: 1s, repetitions: 1}
+adaptive: true

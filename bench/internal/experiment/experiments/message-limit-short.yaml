@@ -24,3 +24,4 @@ reasons:
     because: With one RPC per chunk, the leader waits a round trip after each. On a stream, the limit costs nothing.
 assumes: [op, workload, clients, rate, think-time, value-size, max-message-size, chunk-size, chunking, peer-transport]
 measure: {warmup: 200ms, duration: 500ms, repetitions: 4, profile-duration: 0s}
+adaptive: true

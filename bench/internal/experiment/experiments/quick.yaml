@@ -13,3 +13,4 @@ descriptive: true
 pairs:
   - {calls: [unary, batched]}
 measure: {warmup: 300ms, duration: 1s, repetitions: 4}
+adaptive: true

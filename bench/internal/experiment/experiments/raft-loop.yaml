@@ -47,3 +47,4 @@ include:
 baseline: {raft-loop: async}
 group-by: [disk-delay, disk-delay-p99, link-delay, clients, batching, op, rate, events]
 measure: {warmup: 300ms, duration: 1s, repetitions: 4}
+adaptive: true
