@@ -24,7 +24,7 @@ func BestCaseRatios(metric string, v, baseline *Samples) []float64 {
 	is := func(w *warning.Warning, kind warning.Kind) bool { return w != nil && w.Kind == kind }
 	variantMayBeBetter := is(checkWarm(v, baseline), warning.Speedup)
 	baselineMayBeWorse := is(checkWarm(baseline, v), warning.Slowdown) || baseline.IsCensored(metric) ||
-		baseline.latentStall != nil || checkRecurring(baseline, baseline.followerWarnings) != nil
+		baseline.latentFailure != nil || checkRecurring(baseline, baseline.followerWarnings) != nil
 	isUnknown := func(s *Samples) bool { return s.withholds(metric) || s.recurs(len(s.spentBudgets)) }
 	if variantMayBeBetter || baselineMayBeWorse || isUnknown(v) || isUnknown(baseline) {
 		return nil

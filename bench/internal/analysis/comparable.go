@@ -49,8 +49,18 @@ func CheckComparable(metric string, v, baseline *Samples) *warning.Warning {
 // CheckReliable warns if a variant can stall, or if its windows were too short or ended with a follower
 // far behind.
 func CheckReliable(v *Samples) *warning.Warning {
-	return cmp.Or(v.latentStall, checkRecurring(v, v.shortWindows), checkRecurring(v, v.spentBudgets),
+	return cmp.Or(v.latentFailure, checkRecurring(v, v.shortWindows), checkRecurring(v, v.spentBudgets),
 		checkRecurring(v, v.followerWarnings))
+}
+
+// checkControlWorks warns if a variant has worked, but its own A/A control has stalled or left a follower behind. Its
+// settings then handle the load only by chance.
+func (a *Analyzer) checkControlWorks(v *Samples) *warning.Warning {
+	c := a.Run.Design.GroupOf(v.Variant.ID).Control
+	if c == nil || c.Original != v.Variant.ID || !v.Worked() || a.samples[c.Variant].Limit == nil {
+		return nil
+	}
+	return new(warning.ControlFailed.New("variant", v.NameInSentence()).About(v.Variant.ID))
 }
 
 // checkRecurring returns the first of some warnings, of which each trial has at most one, if they recur.

@@ -55,7 +55,7 @@ type Samples struct {
 	shortWindows     []warning.Warning  // one of each trial whose window was too short
 	spentBudgets     []warning.Warning  // one of each trial whose window ended before it had its counts
 	followerWarnings []warning.Warning  // one of each valid trial that ended with a follower behind
-	latentStall      *warning.Warning   // see checkLatentStall
+	latentFailure    *warning.Warning   // see checkLatentStall and checkControlWorks
 
 	trials        []*results.Trial           // the valid ones
 	statistics    map[string]stats.Statistic // by metric; filled on demand

@@ -6,6 +6,7 @@ const (
 	Speedup             Kind = "speedup"
 	Slowdown            Kind = "slowdown"
 	ControlFar          Kind = "control-far"
+	ControlFailed       Kind = "control-failed"
 	LatentStall         Kind = "latent-stall"
 	Censored            Kind = "censored"
 	HiddenDowntime      Kind = "hidden-downtime"
@@ -111,6 +112,7 @@ var wordings = []wording{
 		kind: ControlFar,
 		fact: "two identical clusters (the A/A control) differ too much for a verdict{{ci}}",
 	},
+	{kind: ControlFailed, fact: "{{.variant}} can fail too, as an identical cluster (the A/A control) did"},
 	{kind: LatentStall, fact: "{{.variant}} can stall too, as soon as a follower falls behind"},
 	{kind: Censored, fact: "{{.metric}} with {{.variant}} is {{.value}}, which is only a lower bound"},
 	{

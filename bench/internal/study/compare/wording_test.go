@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/experiment"
@@ -189,4 +190,20 @@ func TestWording(t *testing.T) {
 		runtest.Comparison(runtest.Throughputs{"a=x": half, "a=y": half, "a=z": twice}), half, runtest.Quiet, twice)
 
 	studytest.CheckWording(t, runs)
+}
+
+// The baseline has the settings of its control, so it has escaped the failure of the others only by chance.
+func TestBaselineIsNotAdvisedIfItsControlFails(t *testing.T) {
+	run := runtest.Comparison(runtest.Throughputs{"a=x": runtest.Quiet, "a=y": runtest.Quiet})
+	run = runtest.WithControl(run, "v01", runtest.Quiet)
+	fallBehind := func(id string) {
+		runtest.EditTrials(runtest.FailVariant(run, id, "node 3 falls behind"), id, func(t *results.Trial) {
+			t.Limit = &results.Limit{Kind: results.LimitFollowerFallsBehind}
+		})
+	}
+	fallBehind("v02")
+	assert.Contains(t, studytest.Wording(t, run), "Keep a=x: no other variant handles this load.")
+
+	fallBehind("v01-aa")
+	assert.Contains(t, studytest.Wording(t, run), "Inconclusive: a=x can fail too, as an identical cluster")
 }
