@@ -64,6 +64,9 @@ func compareRuns(names []string, maxRegression float64) (*report.Report, error) 
 		}
 	}
 	c, err := diff.Match(sides[0], sides[1])
+	if err == nil && maxRegression > 0 {
+		err = c.CheckSameLoad()
+	}
 	if err != nil {
 		return nil, err
 	}

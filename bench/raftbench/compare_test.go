@@ -88,7 +88,7 @@ func TestCompareIsAGate(t *testing.T) {
 		code    int
 	}{
 		{b: "same", want: "PASSED: a loss of more than 10% is ruled out", code: exitDone},
-		{b: "slower", want: "REGRESSION: run=B lowers throughput by 33%", code: study.ExitRegression},
+		{b: "slower", want: "REGRESSION: side=B lowers throughput by 33%", code: study.ExitRegression},
 		{b: "on-cpu", want: "INCONCLUSIVE: not comparable: these runs depend on the speed", code: study.ExitInconclusive},
 	} {
 		for _, format := range []string{"text", "markdown", "html", "json", "csv"} {

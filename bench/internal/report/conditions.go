@@ -137,9 +137,9 @@ func DefaultDisk(r *Report) string {
 	return ""
 }
 
-// isChosen reports whether the user or the experiment has given a variant its value of a setting.
+// isChosen reports whether the user or the experiment may have given a variant its value of a setting.
 func (r *Report) isChosen(v *results.Variant, name string) bool {
-	return v.Params[name] != "" || r.Run.Experiment.Fixed(name) != ""
+	return r.Run.Experiment.IsMerged || v.Params[name] != "" || r.Run.Experiment.Fixed(name) != ""
 }
 
 // addChosenSettings adds the settings that the user or the experiment fixed, and the axes that have only

@@ -87,6 +87,14 @@ func (r *Report) UsualSettings() param.Key {
 	return param.Select(usual, r.VaryingAxes()...)
 }
 
+// DescribeUsualSettings states the [Report.UsualSettings], or returns "" if there are none.
+func (r *Report) DescribeUsualSettings() string {
+	if usual := r.UsualSettings(); len(usual) > 0 {
+		return "Unless labeled otherwise: " + usual.Flags()
+	}
+	return ""
+}
+
 // unusualAxes returns those of some axes in which a variant does not have the usual value.
 func (r *Report) unusualAxes(v *results.Variant, axes []string) []string {
 	return xslices.Filter(axes, func(axis string) bool { return v.Params[axis] != r.usualValue(axis) })

@@ -2,12 +2,14 @@ package overview
 
 import (
 	"path/filepath"
+	"slices"
 	"time"
 
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/page"
 	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/report/plot"
 	"raftlab/bench/internal/report/profiles"
 	"raftlab/bench/internal/results/param"
 	"raftlab/internal/humanize"
@@ -38,11 +40,23 @@ func (o *Overview) Page() doc.Document {
 	}
 }
 
-// Digest returns the overview as a document for the terminal or Markdown: its [Overview.Progress], the
+// Digest returns the overview as a document for the terminal: its [Overview.Progress], the
 // checks that cover all parts, the paths of the report and the profile, and the summary.
 func (o *Overview) Digest() doc.Document {
 	d := o.Progress()
 	d.Sections = append(d.Sections, briefChecks(o), summarySection(o))
+	return d
+}
+
+// Markdown is like [Overview.Digest], but begins with the summary, and has the charts of each part.
+func (o *Overview) Markdown() doc.Document {
+	d := o.Progress()
+	for i, s := range d.Sections {
+		if r := o.Runs[s.ID]; r != nil {
+			d.Sections[i].Blocks = append(s.Blocks, plot.Images(r, s.ID+"-"))
+		}
+	}
+	d.Sections = slices.Concat([]doc.Section{summarySection(o)}, d.Sections, []doc.Section{briefChecks(o)})
 	return d
 }
 

@@ -12,7 +12,6 @@ import (
 
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/page"
-	"raftlab/bench/internal/report/plot"
 	"raftlab/bench/internal/results/rundir"
 	"raftlab/bench/internal/study/all"
 )
@@ -80,11 +79,5 @@ func (o *Overview) measuredParts() iter.Seq2[int, *report.Report] {
 // Save writes report.html, results.json, and report.md with the charts of each part to the overview's directory. It
 // attempts each format even if one fails.
 func (o *Overview) Save() error {
-	digest := o.Digest()
-	for i, s := range digest.Sections {
-		if r := o.Runs[s.ID]; r != nil {
-			digest.Sections[i].Blocks = append(digest.Sections[i].Blocks, plot.Images(r, s.ID+"-"))
-		}
-	}
-	return cmp.Or(page.SaveJoint(o.Dir, o.Page(), o.Reports()), page.SaveMarkdown(o.Dir, digest))
+	return cmp.Or(page.SaveJoint(o.Dir, o.Page(), o.Reports()), page.SaveMarkdown(o.Dir, o.Markdown()))
 }

@@ -350,7 +350,7 @@ func TestDigest(t *testing.T) {
 	assertIsBrief(t, text)
 	golden.Check(t, path+".txt", text)
 	var markdown strings.Builder
-	require.NoError(t, o.Digest().WriteMarkdown(&markdown))
+	require.NoError(t, o.Markdown().WriteMarkdown(&markdown))
 	golden.Check(t, path+".md", markdown.String())
 }
 

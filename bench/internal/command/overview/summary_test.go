@@ -77,25 +77,25 @@ func TestSummarySaysWhatToChoose(t *testing.T) {
 		},
 		"a value that costs only together with another": {
 			run: simulateAppendSizes(t),
-			want: `inflight-messages \| keep 256 \(pipelined\) \| 1 \(one at a time\): as good; at worst throughput -99%, ` +
-				`with inflight-messages=1 append-size=305B\nappend-size \| keep 16MiB \| .*: as good; at worst`,
+			want: `inflight-messages \| keep 256 \(pipelined\) \| 1 \(one at a time\): as good; ` +
+				`inflight-messages=1 together with append-size=305B: throughput -99%\nappend-size \| keep 16MiB \| `,
 		},
 		"limits": {
 			run:  simulateChunking(t),
-			want: `keep fragment \| none: stalls on appends above 64KiB; reactive and raft: rejects values above 63.7 KiB`,
+			want: `keep fragment \| none: stalls on appends above 64KiB without append-size=32KiB; reactive and raft: rejects`,
 		},
 		"settings that change together have one row": {
 			run: simulateLimits(t, 0.02),
 			want: `20 ms RTT, 50MB/s links, simulated\npeer-transport \| keep stream \| unary: throughput -\d+%; .*\n` +
-				`max-message-size \| keep 4MiB \| 32KiB: as good; at worst throughput -97%, with peer-transport=unary`,
+				`max-message-size \| keep 4MiB \| 32KiB: as good; .*32KiB together with peer-transport=unary: throughput -97%`,
 		},
 		"every loser is named": {
 			run:  cliff,
 			want: `loopback, .*in real time\nchunk-size \| keep 1MiB \| 4KiB: throughput -\d+%; 64KiB: throughput -\d+%; `,
 		},
-		"a winner":  {run: disturb(sizes, "v02", 2, 0), want: `use 32KiB \| With chunk-size=32KiB, throughput is .* 1MiB`},
+		"a winner":  {run: disturb(sizes, "v02", 2, 0), want: `use 32KiB \| 1MiB: misses a change of \S+ in throughput`},
 		"no winner": {run: disturb(sizes, "v02", 1, 0.8), want: `keep 1MiB \| .*32KiB.*: undecided`},
-		"latency":   {run: simulateMixedSizes(t), want: `chunking \| use paced \| .* p99 latency is 75% lower`},
+		"latency":   {run: simulateMixedSizes(t), want: `chunking \| use paced \| fragment: misses a change of -75% in`},
 		"a failure": {
 			run:  runtest.FailVariant(simulateMixedSizes(t), "v02", "node 1 has exited"),
 			want: `^Part 1: no advice on x, because some or all of the variants failed\.$`,

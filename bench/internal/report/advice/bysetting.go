@@ -9,8 +9,10 @@ import (
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/param"
 	"raftlab/internal/humanize"
 	"raftlab/internal/xslices"
+	"raftlab/kv/setting"
 )
 
 // SettingChoice is the advice of a result on one setting.
@@ -43,9 +45,8 @@ func BySetting(r *report.Report, result *answer.Result) []SettingChoice {
 			choice.Cost = StateTradeOff(r, result)
 		case id == "":
 			choice.Cost = AdviseAgainst(r, result)
-		case id != result.Baseline: // the figures are against the baseline, so they are the gain of the choice
-			own := result.Row(id).Comparison.OrBestCase()
-			choice.Cost = cmp.Or(newWriter(r, result).figure(cmp.Or(own.ClearGain(), own), ""), Recommend(r, result))
+		case chosen.DiffersIn(name, r.Run.Variant(result.Baseline)):
+			choice.Cost = r.Run.Variant(result.Baseline).Field(name).FlagValue() + ": " + describeGain(r, result, id)
 		default:
 			choice.Cost = costOfOthers(r, result, settings, name)
 		}
@@ -55,6 +56,13 @@ func BySetting(r *report.Report, result *answer.Result) []SettingChoice {
 		all = append(all, choice)
 	}
 	return all
+}
+
+// describeGain says what the baseline costs, by the gain of a variant. The table has no inverse of that.
+func describeGain(r *report.Report, result *answer.Result, id string) string {
+	own := result.Row(id).Comparison.OrBestCase()
+	gain := cmp.Or(own.ClearGain(), own)
+	return newWriter(r, result).withLoad("misses a change of "+phrase.ChangeOrVerdict(gain)+" in "+quantityOf(gain), gain)
 }
 
 // costOfOthers says what it costs to give one of some settings another value than that of the baseline. If it costs
@@ -84,7 +92,8 @@ func costOfOthers(r *report.Report, result *answer.Result, settings []string, na
 	}
 	if len(rows) > 0 && len(changes(rows[0])) > 1 && result.Avoids(rows[0].Variant) {
 		key := r.Run.Variant(rows[0].Variant).Key(changes(rows[0])...).WithoutNotes()
-		costs = append(costs, "at worst "+costOf(r, result, rows[0])+", with "+key.Flags())
+		together := key.Field(name).Flag() + " together with " + key.Without(name).Flags()
+		costs = append(costs, together+": "+costOf(r, result, rows[0]))
 	}
 	return strings.Join(costs, "; ")
 }
@@ -94,6 +103,9 @@ func costOf(r *report.Report, result *answer.Result, row answer.Row) string {
 	switch loss := row.Defeat; {
 	case row.Advice == answer.Failed:
 		problem, _ := phrase.DescribeProblem(&answer.Comparison{Metric: result.Metric, Problem: row.Problem})
+		if limit := row.Problem.Limit; limit != nil && limit.AppendSize > 0 {
+			return problem + " without " + param.AppendSize.With(setting.Size(limit.AppendSize).String()).Flag()
+		}
 		return problem
 	case row.Advice == answer.Avoid && r.Run.IsSameChoice(loss.Baseline, result.Baseline):
 		cost := phrase.Join(" ", quantityOf(loss), phrase.ChangeOrVerdict(loss))
@@ -103,7 +115,7 @@ func costOf(r *report.Report, result *answer.Result, row answer.Row) string {
 	case row.Advice == answer.Use:
 		return "as good"
 	case row.Reason == answer.ReasonNotEveryLoad:
-		return "as good where it was measured"
+		return "as good where measured"
 	case row.Reason == answer.ReasonUnexercised:
 		return "no effect under this load"
 	case row.Reason == answer.ReasonTradeOff:

@@ -18,9 +18,12 @@ import (
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/report/profiles"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/param"
 	"raftlab/bench/internal/stats"
+	"raftlab/internal/humanize"
 	"raftlab/internal/printable"
 	"raftlab/internal/xslices"
+	"raftlab/kv/setting"
 )
 
 // labels name the two sides. Every array of two in this package is in this order.
@@ -60,6 +63,28 @@ func Match(a, b Side) (*Comparison, error) {
 			sides[i].Dir+" has no valid trial", reason))
 	}
 	return &Comparison{sides: sides, pairs: pairs}, nil
+}
+
+// CheckSameLoad returns a *results.UsageError if the clients or the events of some pair differ. A gate would take a
+// heavier load for a gain. Other hardware is a change that it can judge.
+func (c *Comparison) CheckSameLoad() error {
+	for _, p := range c.pairs {
+		loads := xslices.Filter(p.settings, func(d difference) bool {
+			return isCondition(d.name) && !slices.Contains(param.Hardware, setting.NameOf(d.name))
+		})
+		if len(loads) > 0 {
+			return results.Usagef("--max-regression requires the same load in both runs, but they differ in %s",
+				humanize.List(formatDifferences(loads)))
+		}
+	}
+	return nil
+}
+
+// unmatched returns the variants of the side with the given index that have no counterpart.
+func (c *Comparison) unmatched(side int) []variant {
+	return xslices.Filter(c.sides[side].variants(), func(v variant) bool {
+		return !slices.ContainsFunc(c.pairs, func(p pair) bool { return p.variants[side] == v })
+	})
 }
 
 // Sections returns what the report of the merged run cannot know: what else sets the sides apart, how to get a

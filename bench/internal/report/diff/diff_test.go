@@ -123,7 +123,7 @@ func TestOtherExperimentsMatchByWorkload(t *testing.T) {
 	overview := side("a", newRun("first", 1000, 1, 2), newRun("second", 1000, 4, 8))
 	run := newRun("load", 1000, 8)
 	assert.Contains(t, text(t, overview, side("b", run)), "clients=8")
-	assert.Contains(t, text(t, side("b", run), overview), "A has no counterpart for 3 of the 4 variants of B")
+	assert.Contains(t, text(t, side("b", run), overview), "Only B has measured clients=1, clients=2 and clients=4.")
 
 	run.Variants[0].Config["value-size"] = "1KiB"
 	_, err := Match(overview, side("b", run))
@@ -283,4 +283,49 @@ func TestConditionsAreThoseOfBothSides(t *testing.T) {
 	assert.Contains(t, got, "conns=2")
 	assert.NotContains(t, got, "batching=")
 	assert.Regexp(t, `batching +greedy +none`, got)
+}
+
+// simulatedRun returns a run that did not depend on the machine, with a variant for each value of clients.
+func simulatedRun(clients ...int) *results.Run {
+	info := results.ExperimentInfo{Name: "load", Axes: []string{"clients"}, Repetitions: 10, DurationS: 10}
+	b := runtest.NewBuilder(1, info)
+	for _, n := range clients {
+		v := b.AddMeasured(1000, 1e6, fmt.Sprint("clients=", n))
+		maps.Copy(v.Config, map[string]string{"topology": "simulated", "cores": "0", "storage": "wal", "disk-delay": "2ms"})
+	}
+	b.AddTrials()
+	return b.Run
+}
+
+func TestGateDoesNotPassALoadThatBLacks(t *testing.T) {
+	two, one := side("two", simulatedRun(1, 16)), side("one", simulatedRun(1))
+	assert.Equal(t, answer.GateInconclusive, compare(t, two, one, 0.1).Answer.Gate.Status)
+	assert.Regexp(t, `^INCONCLUSIVE: clients=16: .*no valid trials`, compare(t, two, one, 0.1).Findings.Verdict)
+	assert.Equal(t, answer.GatePassed, compare(t, one, two, 0.1).Answer.Gate.Status, "a new load has lost nothing")
+}
+
+func TestGateRequiresTheSameLoad(t *testing.T) {
+	c, err := Match(side("a", simulatedRun(4)), side("b", simulatedRun(16)))
+	require.NoError(t, err)
+	require.ErrorContains(t, c.CheckSameLoad(), "differ in clients (4 → 16)")
+
+	slowDisk := simulatedRun(4)
+	slowDisk.Variants[0].Config["disk-delay"] = "3ms"
+	c, err = Match(side("a", simulatedRun(4)), side("b", slowDisk))
+	require.NoError(t, err)
+	require.NoError(t, c.CheckSameLoad())
+	assert.NotContains(t, text(t, side("a", simulatedRun(4)), side("b", slowDisk)), "by default")
+}
+
+// The throughput of a long window hides a failover that takes five times as long.
+func TestGateFailsOnALongerDowntime(t *testing.T) {
+	withDowntime := func(ns int64) Side {
+		run := simulatedRun(4)
+		run.Variants[0].Config["events"] = "kill leader at 1s"
+		return side(fmt.Sprint(ns), runtest.EditTrials(run, "", func(t *results.Trial) { t.DowntimeNs = ns }))
+	}
+	assert.Equal(t, answer.GatePassed, compare(t, withDowntime(60e6), withDowntime(61e6), 0.1).Answer.Gate.Status)
+	r := compare(t, withDowntime(60e6), withDowntime(300e6), 0.1)
+	assert.Contains(t, r.Findings.Verdict, "REGRESSION: side=B raises downtime 5.0x")
+	assert.Equal(t, "regression (downtime 5.0x)", r.Findings.Tables[0].Rows[1].Verdict)
 }

@@ -120,9 +120,13 @@ func (c *Comparison) differencesSection() doc.Section {
 			table.Notes = append(table.Notes,
 				fmt.Sprintf("Only %s has recorded %s.", label, humanize.ShortList(settings, phrase.MaxNamed)))
 		}
-		if total := len(c.sides[i].variants()); total > len(pairs) {
-			table.Notes = append(table.Notes, fmt.Sprintf("%s has no counterpart for %d of the %d variants of %s.",
-				labels[1-i], total-len(pairs), total, label))
+		var names []string
+		for _, v := range c.unmatched(i) {
+			names = append(names, v.Variant.Name)
+		}
+		if len(names) > 0 {
+			table.Notes = append(table.Notes,
+				fmt.Sprintf("Only %s has measured %s.", label, humanize.ShortList(names, phrase.MaxNamed)))
 		}
 	}
 	if table.Notes == nil && len(common) == 0 {

@@ -105,6 +105,12 @@ func (p pair) params() map[string]string {
 	return params
 }
 
+// isCondition reports whether a setting describes the load, the hardware or the events. The number of keys does not
+// count, because experiments choose it to fit into memory.
+func isCondition(name string) bool {
+	return param.IsWorkload(name) && name != param.Keys.Name || name == param.Events.Name
+}
+
 // newPair finds out how two variants differ, and whether they can be compared all the same.
 func newPair(a, b variant, sameExperiment bool) pair {
 	p := pair{variants: [2]variant{a, b}}
@@ -124,10 +130,7 @@ func newPair(a, b variant, sameExperiment bool) pair {
 			b:    cmp.Or(b.field(inB).Cell(), "not set"),
 		}
 		p.settings = append(p.settings, d)
-
-		// Experiments choose the number of keys to fit into memory.
-		isWorkload := param.IsWorkload(name) && name != param.Keys.Name || name == param.Events.Name
-		if slices.Contains(axes, name) && !sameName || isWorkload && !sameExperiment {
+		if slices.Contains(axes, name) && !sameName || isCondition(name) && !sameExperiment {
 			p.obstacles = append(p.obstacles, d)
 		}
 	}

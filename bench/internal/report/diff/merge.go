@@ -8,13 +8,14 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/experiment/design"
+	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/xslices"
 )
 
 // The axes that only a merged run has.
 const (
-	runAxis  = "run"  // A or B
+	sideAxis = "side" // A or B
 	partAxis = "part" // of an overview
 )
 
@@ -50,7 +51,13 @@ func (c *Comparison) Merge(maxRegression float64) *results.Run {
 	for _, p := range c.pairs {
 		c.addPair(run, p)
 	}
-	run.Experiment.Axes = append(run.Experiment.Axes, runAxis)
+	if maxRegression > 0 { // a loss cannot be ruled out under a load that B lacks
+		for _, v := range c.unmatched(0) {
+			absent := variant{VariantSummary: v.VariantSummary, report: &report.Report{Run: &results.Run{}}}
+			c.addPair(run, pair{variants: [2]variant{v, absent}})
+		}
+	}
+	run.Experiment.Axes = append(run.Experiment.Axes, sideAxis)
 	for _, s := range c.sides {
 		for _, r := range s.Reports {
 			run.Complete = run.Complete && r.Run.Complete
@@ -99,8 +106,8 @@ func (c *Comparison) addPair(run *results.Run, p pair) {
 		v := source.Variant
 		v.ID, v.Baseline, v.Change = group.Variants[side], side == 0, nil
 		v.Params = maps.Clone(group.Conditions)
-		v.Params[runAxis] = labels[side]
-		v.Name = v.NewName(append(slices.Clone(axes), runAxis))
+		v.Params[sideAxis] = labels[side]
+		v.Name = v.NewName(append(slices.Clone(axes), sideAxis))
 		run.Variants = append(run.Variants, v)
 
 		for _, t := range source.report.Run.AttemptsOf(source.Variant.ID, results.TrialMeasured) {
@@ -111,7 +118,7 @@ func (c *Comparison) addPair(run *results.Run, p pair) {
 		}
 		for _, w := range source.report.Run.Warnings {
 			if len(w.Variants) == 0 {
-				w.Subject = cmp.Or(w.Subject, runAxis+"="+labels[side])
+				w.Subject = cmp.Or(w.Subject, sideAxis+"="+labels[side])
 				run.Warnings.Add(w)
 			} else if slices.Contains(w.Variants, source.Variant.ID) {
 				run.Warnings.Add(w.About(v.ID))

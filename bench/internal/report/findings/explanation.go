@@ -348,7 +348,7 @@ func arrangeChanges(r *report.Report, result *answer.Result, t *report.Table) {
 	for i := range t.Rows {
 		row := &t.Rows[i]
 		v := r.Variant(row.Variant)
-		row.Key, row.Priority = param.Key{{Value: cmp.Or(labelOf(r, row.Variant), "as it is")}}, doc.Essential
+		row.Key, row.Priority = param.Key{{Value: cmp.Or(labelOf(r, row.Variant), "unchanged")}}, doc.Essential
 		if row.Tone != doc.Bad {
 			row.Verdict, row.Tone = withDetails(r, result, row.Variant, ""), ""
 		}
@@ -356,7 +356,7 @@ func arrangeChanges(r *report.Report, result *answer.Result, t *report.Table) {
 			continue
 		}
 		kind := changeKinds[kindOf(*row)]
-		row.Group = kind.name
+		row.Group = "changes to the " + kind.name
 		mayHelp := slices.Contains(curesOf(r, result, kind.role), row.Variant)
 		if baselineFails(r, result) { // the changes have only been compared with each other
 			row.Change, row.IsBaseline = nil, false

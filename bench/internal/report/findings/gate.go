@@ -75,7 +75,7 @@ func judgeRows(t *report.Table, g *answer.Gate) {
 			row.Verdict = phrase.Aside(row.Verdict, change)
 		}
 		if worst.Status == answer.GateRegression {
-			row.Tone = doc.Bad
+			row.MaxLoss, row.Tone = "", doc.Bad // the change gives the size of a confirmed loss
 		}
 		if !shown[detail] {
 			shown[detail] = true

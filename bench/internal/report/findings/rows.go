@@ -50,12 +50,12 @@ func tablesOf(r *report.Report) []report.Table {
 		}
 	}
 	for i := range tables {
-		if usual := r.UsualSettings(); isFlat && len(usual) > 0 {
-			tables[i].Title = usual.Flags() + " unless labeled otherwise"
+		if isFlat {
+			tables[i].Title = r.DescribeUsualSettings()
 		}
 		if len(tables) > 1 {
 			metric := "Compared by " + results.MetricByKey(tables[i].Metric).Quantity
-			tables[i].Title = phrase.Join(", with ", metric, tables[i].Title)
+			tables[i].Title = phrase.Join(". ", metric, tables[i].Title)
 		}
 	}
 	return tables
@@ -122,15 +122,30 @@ func verdictOf(r *report.Report, result *answer.Result, id string) (string, doc.
 	case row.Reason == answer.ReasonTradeOff:
 		return "trade-off", ""
 	case row.Reason == answer.ReasonUnexercised:
-		return "no effect", ""
+		return describeTwin(r, result, id), ""
 	}
 	return "undecided", ""
+}
+
+// describeTwin names the variant from which the load cannot tell another one, unless that is the baseline. Its change
+// against the baseline is then real, and the advice on that variant holds for it too.
+func describeTwin(r *report.Report, result *answer.Result, id string) string {
+	for _, u := range result.Unexercised {
+		if slices.Contains(u.Variants, id) && !slices.Contains(u.Variants, result.Baseline) {
+			isJudged := func(twin string) bool { return result.Row(twin).Reason != answer.ReasonUnexercised }
+			return "like " + advice.Difference(r, xslices.Prefer(u.Variants, isJudged), id)
+		}
+	}
+	return "no effect"
 }
 
 // withDetails adds to a variant's verdict what the columns do not show: "avoid (p99 2.0x)".
 func withDetails(r *report.Report, result *answer.Result, id, verdict string) string {
 	var details []string
 	for _, c := range otherFigures(result, id) {
+		if r.Run.Design.SweepAxis() != "" { // its conclusion quotes no change, and latency grows with the load
+			break
+		}
 		text := phrase.Join(" ", phrase.Delta(c.Ratio), phrase.Bound(&c))
 		if c.Metric != result.Metric {
 			text = results.MetricByKey(c.Metric).Name + " " + text
@@ -174,7 +189,7 @@ func otherFigures(result *answer.Result, id string) []answer.Comparison {
 	for _, c := range xslices.Without(quoted, nil) {
 		all = append(all, *c)
 	}
-	if c := row.Comparison; c != nil && result.Kind != answer.LoadSweep {
+	if c := row.Comparison; c != nil {
 		all = append(all, c.HiddenDifferences()...)
 		if !c.Matters() {
 			all = append(all, xslices.Filter(c.Secondary(), func(other answer.Comparison) bool { return other.Matters() })...)

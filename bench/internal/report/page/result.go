@@ -67,7 +67,7 @@ func fullResult(r *report.Report) doc.Section {
 		noResult,
 		conclusions,
 		Shortfalls(r),
-		usualSettings(r),
+		doc.Paragraph{Text: r.DescribeUsualSettings(), Tone: doc.Soft},
 		Caveats(len(warningsBesides(r, textsOf(r.Conclusions())))),
 		setup(r),
 	)
@@ -112,15 +112,6 @@ func setup(r *report.Report) doc.Properties {
 	}
 	started := doc.Property{Name: "started", Value: phrase.Time(r.Run.Started)}
 	return doc.Properties{Layout: doc.Inline, Items: append(properties, started)}
-}
-
-// usualSettings states the settings that labels leave out. It is empty if there are none.
-func usualSettings(r *report.Report) doc.Paragraph {
-	usual := r.UsualSettings()
-	if len(usual) == 0 {
-		return doc.Paragraph{}
-	}
-	return doc.Paragraph{Text: "Unless labeled otherwise: " + usual.Flags(), Tone: doc.Soft}
 }
 
 // briefConclusions returns the conclusions that the brief report has room for, and a sentence that counts the

@@ -31,7 +31,7 @@ func Images(r *report.Report, prefix string) doc.Images {
 	add := func(name, title string, charts ...*chart.Chart) {
 		image := &chart.Image{
 			Title:    title,
-			Subtitle: phrase.Join(" · ", r.Conditions().Lines()...),
+			Subtitle: phrase.Join(" · ", append(r.Conditions().Lines(), r.DescribeUsualSettings())...),
 			Footer:   phrase.Join(" · ", report.FormatBuild(r.Run.Environment), results.SimulationOf(r.Run).Note()),
 			Charts:   charts,
 		}
@@ -154,6 +154,9 @@ func barChart(r *report.Report, g barGroup) (c *chart.Chart, drawn []stats.Estim
 	highest := 0.0
 	for i, label := range r.Labels(g.variants) {
 		v := g.variants[i]
+		if len(v.KeyInGroup) > 0 && (g.title != "" || len(r.Answer.Results) == 1) { // as in the table
+			label = v.Variant.WithNotes(v.KeyInGroup).Label()
+		}
 		bar := chart.Bar{Labels: []string{cmp.Or(label, r.TitleOf(v))}, Text: doc.Missing}
 		e, isStated := v.Stated(metric.Key)
 		lo, hi := chart.Extent(e)

@@ -118,7 +118,7 @@ func rowsOf(t *testing.T, r *report.Report) []string {
 	var rows []string
 	for _, row := range r.Findings.Tables[0].Rows[1:] {
 		if row.Priority == doc.Essential {
-			rows = append(rows, row.Group+" "+row.Key.Flags())
+			rows = append(rows, strings.TrimPrefix(row.Group, "changes to the ")+" "+row.Key.Flags())
 		}
 	}
 	return rows

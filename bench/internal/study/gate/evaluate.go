@@ -68,6 +68,10 @@ func (e *evaluator) evaluate() *answer.Gate {
 				loads = append(loads, row.Comparison)
 			}
 		}
+		for _, row := range e.slowerRecoveries(v, baseline) {
+			g.Rows = append(g.Rows, row)
+			statuses[row.Status] = true
+		}
 		if len(run.Violations(baseline.Variant.ID)) == 0 {
 			g.Violations = append(g.Violations, run.Violations(variant.ID)...)
 		}
@@ -82,6 +86,28 @@ func (e *evaluator) evaluate() *answer.Gate {
 	}
 	g.Status = overallStatus(g, statuses)
 	return g
+}
+
+// recoveryMetrics are the times that a cluster needs after an event.
+var recoveryMetrics = []string{results.MetricDowntime, results.MetricCatchUp}
+
+// slowerRecoveries returns a row for each of recoveryMetrics in which a variant is a regression. The metric of a long
+// window would hide that. They are too random to be required for passing, unless the run is about one of them.
+func (e *evaluator) slowerRecoveries(v, baseline *analysis.Samples) []answer.GateRow {
+	group := e.analyzer.Run.Design.GroupOf(v.Variant.ID)
+	if !v.Variant.HasEvents() || group.MayDrift {
+		return nil
+	}
+	var rows []answer.GateRow
+	for _, metric := range xslices.Without(recoveryMetrics, group.Goal.Metric) {
+		row := e.newRow(v, baseline, metric)
+		e.applyLimit(&row, v.Values(metric), baseline.Values(metric))
+		isOrdinaryWait := metric == results.MetricDowntime && v.NoDowntime
+		if row.Status == answer.GateRegression && !isOrdinaryWait && !baseline.IsCensored(metric) {
+			rows = append(rows, row)
+		}
+	}
+	return rows
 }
 
 // overallStatus returns the status of a gate, given those of the rows that count.
@@ -134,6 +160,9 @@ func (e *evaluator) countRows() int {
 	rows := 0
 	for _, v := range variants {
 		rows += len(e.metricsOf(v))
+		if v.HasEvents() {
+			rows += len(xslices.Without(recoveryMetrics, e.metricsOf(v)...))
+		}
 	}
 	if len(variants) > 1 {
 		rows++ // the geometric mean
@@ -141,8 +170,8 @@ func (e *evaluator) countRows() int {
 	return rows
 }
 
-// evaluateRow compares a variant with its baseline by one metric and by their failures.
-func (e *evaluator) evaluateRow(v, baseline *analysis.Samples, metric string) answer.GateRow {
+// newRow returns a row that is inconclusive so far.
+func (e *evaluator) newRow(v, baseline *analysis.Samples, metric string) answer.GateRow {
 	row := answer.GateRow{
 		Comparison: answer.Comparison{Variant: v.Variant.ID, Baseline: baseline.Variant.ID, Metric: metric},
 		Status:     answer.GateInconclusive,
@@ -150,6 +179,12 @@ func (e *evaluator) evaluateRow(v, baseline *analysis.Samples, metric string) an
 	shared, changed := v.Variant.SplitKey(&baseline.Variant, e.analyzer.Run.Experiment.Axes)
 	row.Load = shared.Flags()
 	row.Name = changed.Flags()
+	return row
+}
+
+// evaluateRow compares a variant with its baseline by one metric and by their failures.
+func (e *evaluator) evaluateRow(v, baseline *analysis.Samples, metric string) answer.GateRow {
+	row := e.newRow(v, baseline, metric)
 	if !v.PercentileFailed(metric) || !baseline.PercentileFailed(metric) {
 		e.applyLimit(&row, v.Values(metric), baseline.Values(metric))
 		e.applyWarning(&row, v, baseline)
@@ -215,6 +250,8 @@ func measurementProblem(row *answer.GateRow, v, baseline *analysis.Samples) *ans
 		return &answer.Problem{Kind: answer.ProblemBaselinePercentileFailed}
 	case row.Warning != nil:
 		return &answer.Problem{Kind: answer.ProblemNotComparable}
+	case v.Trials == 0:
+		return v.ErrorProblem(answer.ProblemUnmeasured)
 	case row.Ratio.N < stats.MinRepetitions:
 		return &answer.Problem{Kind: answer.ProblemTooFewRepetitions}
 	}
