@@ -1,10 +1,13 @@
 package main
 
 import (
+	"bufio"
+	"cmp"
 	"context"
 	"fmt"
 	"hash/crc32"
 	"io"
+	"iter"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -67,7 +70,7 @@ func getCommand(opts *globalOptions) *cobra.Command {
 			if err := s.print(r, "%s", r.GetValue()); err != nil || r.GetFound() {
 				return err
 			}
-			return &cli.ExitError{Code: exitNoKey, Err: fmt.Errorf("no such key: %s", quoteIfNeeded([]byte(args[0])))}
+			return &cli.ExitError{Code: exitNoKey, Err: fmt.Errorf("no such key: %s", quoteIfNeeded(args[0]))}
 		}),
 	}, &mode)
 }
@@ -128,7 +131,7 @@ func casCommand(opts *globalOptions) *cobra.Command {
 			if r.GetFound() {
 				reason = fmt.Sprintf("has a different value, version %d", r.GetVersion())
 			}
-			err = fmt.Errorf("mismatch: %s %s", quoteIfNeeded([]byte(args[0])), reason)
+			err = fmt.Errorf("mismatch: %s %s", quoteIfNeeded(args[0]), reason)
 			return &cli.ExitError{Code: exitMismatch, Err: err}
 		}),
 	}
@@ -156,33 +159,40 @@ func scanCommand(opts *globalOptions) *cobra.Command {
   raftkv scan "" > backup.txt`,
 		Args: cobra.ExactArgs(1),
 		RunE: withClient(opts, func(ctx context.Context, s *invocation, args []string) error {
-			out := s.cmd.OutOrStdout()
-			keys := 0
-			sum := crc32.NewIEEE()
+			out := bufio.NewWriterSize(s.cmd.OutOrStdout(), backupBufferSize)
 			req := &kvv1.ScanRequest{Prefix: []byte(args[0]), Limit: limit, StopAtLimit: limit > 0}
-			for item, err := range s.Scan(ctx, req, mode) {
-				if err != nil {
-					return err
-				}
-				if opts.json() {
-					err = printJSON(out, item)
-				} else {
-					key := quoteIfNeeded(item.GetKey())
-					value := quoteIfNeeded(item.GetValue())
-					_, err = fmt.Fprintf(io.MultiWriter(out, sum), "%s\t%s\n", key, value)
-				}
-				if err != nil {
-					return err
-				}
-				keys++
-			}
-			if opts.json() {
-				return nil
-			}
-			_, err := fmt.Fprintln(out, scanTrailer(keys, sum))
-			return err
+			err := printItems(out, s.Scan(ctx, req, mode), opts.json())
+			return cmp.Or(err, out.Flush()) // the items before an error are valid
 		}),
 	}
 	cmd.Flags().Uint32Var(&limit, "limit", 0, "print at most `N` keys (0: all)")
 	return addReadFlag(cmd, &mode)
+}
+
+// printItems prints the items of a scan. Text ends with a trailer, unless the scan fails.
+func printItems(out io.Writer, items iter.Seq2[*kvv1.KeyValue, error], asJSON bool) error {
+	keys := 0
+	sum := crc32.NewIEEE()
+	var line []byte
+	for item, err := range items {
+		if err != nil {
+			return err
+		}
+		if asJSON {
+			err = printJSON(out, item)
+		} else {
+			line = appendItem(line[:0], item.GetKey(), item.GetValue())
+			_, _ = sum.Write(line) // never fails
+			_, err = out.Write(line)
+		}
+		if err != nil {
+			return err
+		}
+		keys++
+	}
+	if asJSON {
+		return nil
+	}
+	_, err := fmt.Fprintln(out, scanTrailer(keys, sum))
+	return err
 }

@@ -1,11 +1,14 @@
 package main
 
 import (
+	"bufio"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -16,6 +19,7 @@ import (
 const (
 	maxLoadBatchSize = 256 << 10 // bytes per batch; a larger value gets a batch of its own
 	putOverhead      = 16        // bytes charged per put, which also limits the number of puts in a batch
+	recordHeaderSize = 8         // see copyVerified
 )
 
 func loadCommand(opts *globalOptions) *cobra.Command {
@@ -43,12 +47,14 @@ func loadCommand(opts *globalOptions) *cobra.Command {
 				defer func() { _ = file.Close() }()
 				in = file
 			}
-			backup, err := copyVerified(textfile.NewReader(interruptible(ctx, in)), partial)
+			// The decoder makes small reads, and each would wake the goroutine of interruptible.
+			in = bufio.NewReaderSize(interruptible(ctx, in), backupBufferSize)
+			backup, err := copyVerified(textfile.NewReader(in), partial)
 			if err != nil {
 				return fmt.Errorf("%s: %w; nothing was written", args[0], err)
 			}
 			defer func() { _ = backup.Close() }()
-			keys, err := load(ctx, s.writer, backup, partial)
+			keys, err := load(ctx, s.writer, backup)
 			if err != nil {
 				return fmt.Errorf("%s: after %d keys: %w", args[0], keys, err)
 			}
@@ -66,6 +72,9 @@ func loadCommand(opts *globalOptions) *cobra.Command {
 
 // copyVerified verifies a backup, and returns a temporary copy that is gone once it is closed. A pipe
 // can't be read twice, and a file could change in between.
+//
+// So that the text is parsed only once, the copy holds records: the sizes of a key and its value as two
+// little-endian uint32, followed by their bytes.
 func copyVerified(in io.Reader, partial bool) (*os.File, error) {
 	file, err := os.CreateTemp("", "raftkv-load-")
 	if err != nil {
@@ -73,7 +82,7 @@ func copyVerified(in io.Reader, partial bool) (*os.File, error) {
 	}
 	err = os.Remove(file.Name())
 	if err == nil {
-		err = readBackup(io.TeeReader(in, file), partial, func(_, _ []byte) error { return nil })
+		err = writeRecords(file, in, partial)
 	}
 	if err == nil {
 		_, err = file.Seek(0, io.SeekStart)
@@ -84,35 +93,75 @@ func copyVerified(in io.Reader, partial bool) (*os.File, error) {
 	return file, nil
 }
 
-// load writes the keys and values of a backup. It returns the number of keys that were certainly written.
-func load(ctx context.Context, to writer, backup io.Reader, partial bool) (keys int, err error) {
-	var puts []*kvv1.Operation
-	size := 0
-	flush := func() error {
-		if len(puts) == 0 {
+func writeRecords(to io.Writer, backup io.Reader, partial bool) error {
+	out := bufio.NewWriterSize(to, backupBufferSize)
+	sizes := make([]byte, recordHeaderSize)
+	err := readBackup(backup, partial, func(key, value []byte) error {
+		binary.LittleEndian.PutUint32(sizes, uint32(len(key)))
+		binary.LittleEndian.PutUint32(sizes[4:], uint32(len(value)))
+		_, _ = out.Write(sizes) // the last write repeats any error
+		_, _ = out.Write(key)
+		_, err := out.Write(value)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return out.Flush()
+}
+
+// load writes the records of copyVerified. It returns the number of keys that were certainly written.
+func load(ctx context.Context, to writer, records io.Reader) (keys int, err error) {
+	in := bufio.NewReaderSize(records, backupBufferSize)
+	var b putBatch
+	for {
+		if err := b.read(in); err != nil || len(b.puts) == 0 {
+			return keys, err
+		}
+		if _, err := to.Batch(ctx, b.puts); err != nil {
+			return keys, err
+		}
+		keys += len(b.puts)
+	}
+}
+
+// putBatch holds the puts of one request. The next request reuses its memory.
+type putBatch struct {
+	puts []*kvv1.Operation
+	data []byte // the keys and values of puts
+}
+
+// read replaces the puts with the next records that fit into a batch. At the end of in, there are none.
+func (b *putBatch) read(in *bufio.Reader) error {
+	b.puts = b.puts[:0]
+	b.data = b.data[:0]
+	for {
+		sizes, err := in.Peek(recordHeaderSize)
+		if len(sizes) == 0 && errors.Is(err, io.EOF) {
 			return nil
 		}
-		if _, err := to.Batch(ctx, puts); err != nil {
+		if err != nil {
 			return err
 		}
-		keys += len(puts)
-		puts = nil
-		size = 0
-		return nil
-	}
-	err = readBackup(backup, partial, func(key, value []byte) error {
-		putSize := len(key) + len(value) + putOverhead
-		if size+putSize > maxLoadBatchSize {
-			if err := flush(); err != nil {
-				return err
-			}
+		keySize := int(binary.LittleEndian.Uint32(sizes))
+		size := keySize + int(binary.LittleEndian.Uint32(sizes[4:]))
+		n := len(b.puts)
+		if n > 0 && len(b.data)+size+(n+1)*putOverhead > maxLoadBatchSize {
+			return nil
 		}
-		puts = append(puts, &kvv1.Operation{Kind: kvv1.OperationKind_OPERATION_KIND_PUT, Key: key, Value: value})
-		size += putSize
-		return nil
-	})
-	if err == nil {
-		err = flush()
+
+		_, _ = in.Discard(recordHeaderSize) // never fails after Peek
+		start := len(b.data)
+		b.data = slices.Grow(b.data, size)[:start+size]
+		item := b.data[start:]
+		if _, err := io.ReadFull(in, item); err != nil {
+			return err
+		}
+		b.puts = slices.Grow(b.puts, 1)[:n+1]
+		if b.puts[n] == nil {
+			b.puts[n] = &kvv1.Operation{Kind: kvv1.OperationKind_OPERATION_KIND_PUT}
+		}
+		b.puts[n].Key = item[:keySize]
+		b.puts[n].Value = item[keySize:]
 	}
-	return keys, err
 }

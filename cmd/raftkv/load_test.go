@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
@@ -17,6 +18,7 @@ import (
 	"raftlab/internal/clienttest"
 	"raftlab/internal/testutil"
 	"raftlab/kv"
+	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
 var emptyScan = withTrailer()
@@ -172,16 +174,72 @@ func TestLoadTimeout(t *testing.T) {
 	assert.Contains(t, stderr.String(), "(--timeout is 50ms)")
 }
 
-// Any bytes survive quoting in the output of scan.
-func FuzzQuoting(f *testing.F) {
-	for _, seed := range []string{"", "a", "a b\t", "\"", `"x\ty"`, "\\", "\x00\xff", "ü\n"} {
-		f.Add(seed)
+// Batches reuse their memory, which must not mix up their items.
+func TestLoadOfManyBatches(t *testing.T) {
+	backup := randomBackup(5000, true)
+	require.Greater(t, len(backup), 4*maxLoadBatchSize)
+	loaded, scanned := loadIntoNewCluster(t, backup, "-")
+	assert.Equal(t, outcome{code: exitOK, stdout: "keys loaded: 5000\n"}, loaded)
+	assert.True(t, scanned == backup, "scan differs from the backup") //nolint:testifylint // too long for a diff
+}
+
+func TestFailedScanPrintsNoTrailer(t *testing.T) {
+	var out bytes.Buffer
+	err := printItems(&out, func(yield func(*kvv1.KeyValue, error) bool) {
+		_ = yield(&kvv1.KeyValue{Key: []byte("a"), Value: []byte("1")}, nil) && yield(nil, io.ErrUnexpectedEOF)
+	}, false)
+	require.ErrorIs(t, err, io.ErrUnexpectedEOF)
+	assert.Equal(t, "a\t1\n", out.String())
+}
+
+func TestScanReportsFailedWrite(t *testing.T) {
+	closed, out := io.Pipe()
+	require.NoError(t, closed.Close())
+	var stderr bytes.Buffer
+	args := []string{"scan", "", "--endpoints", clienttest.Start(t, 1).Addresses()[0]}
+	assert.EqualValues(t, exitFailure, run(t.Context(), args, nil, out, &stderr))
+	assert.Contains(t, stderr.String(), io.ErrClosedPipe.Error())
+}
+
+// randomBackup returns the output of a scan whose values have 100 bytes on average.
+func randomBackup(keys int, isBinary bool) string {
+	random := rand.New(rand.NewPCG(1, 0))
+	lines := make([]string, keys)
+	for i := range lines {
+		value := make([]byte, random.IntN(201))
+		for j := range value {
+			value[j] = byte(random.Uint32())
+			if !isBinary {
+				value[j] = 'a' + value[j]%26
+			}
+		}
+		lines[i] = fmt.Sprintf("key/%08d\t%s\n", i, quoteWithStrconv(string(value)))
 	}
-	f.Fuzz(func(t *testing.T, s string) {
-		word := quoteIfNeeded([]byte(s))
-		got, err := unquoteIfNeeded(word)
-		require.NoError(t, err, "%q was printed as %s", s, word)
-		require.Equal(t, s, string(got), "printed as %s", word)
-		require.False(t, strings.ContainsAny(word, "\t\r\n"), "%q contains a separator", word)
-	})
+	return withTrailer(lines...)
+}
+
+// BenchmarkBackup measures load and scan, including the work of a node in the same process.
+func BenchmarkBackup(b *testing.B) {
+	for _, data := range []string{"text", "binary"} {
+		for _, keys := range []int{10_000, 100_000} {
+			b.Run(fmt.Sprintf("data=%s/keys=%d", data, keys), func(b *testing.B) {
+				backup := randomBackup(keys, data == "binary")
+				address := clienttest.Start(b, 1).Addresses()[0]
+				do := func(b *testing.B, args ...string) {
+					args = append(args, "--endpoints", address, "--timeout", "1m")
+					require.EqualValues(b, exitOK, run(b.Context(), args, strings.NewReader(backup), io.Discard, b.Output()))
+				}
+				do(b, "load", "-")
+				for _, args := range [][]string{{"scan", ""}, {"load", "-"}} {
+					b.Run("command="+args[0], func(b *testing.B) {
+						b.SetBytes(int64(len(backup)))
+						b.ReportAllocs()
+						for b.Loop() {
+							do(b, args...)
+						}
+					})
+				}
+			})
+		}
+	}
 }
