@@ -17,7 +17,7 @@ import (
 
 // OfComparison words the run of a comparison.
 func OfComparison(r *report.Report) report.Findings {
-	f := newFindings(r)
+	f := newFindings(r, conclude)
 	f.Stats = comparisonStats(r)
 	f.Chart = plot.LoadSweep(r)
 	f.Repetitions = suggestRepetitions(r)
@@ -35,10 +35,10 @@ func OfComparison(r *report.Report) report.Findings {
 
 // newFindings returns what every study finds: the conclusion of each result, the tables, the variants that failed,
 // and how far the run got.
-func newFindings(r *report.Report) report.Findings {
+func newFindings(r *report.Report, w wording) report.Findings {
 	f := report.Findings{Tables: tablesOf(r), Failures: failures(r, true), Incomplete: describeIncomplete(r.Run)}
 	for i := range r.Answer.Results {
-		f.Results = append(f.Results, Conclude(r, &r.Answer.Results[i]))
+		f.Results = append(f.Results, w.conclusion(r, &r.Answer.Results[i]))
 	}
 	return f
 }

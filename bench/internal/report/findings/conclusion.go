@@ -15,38 +15,41 @@ import (
 	"raftlab/internal/xslices"
 )
 
-// Conclude words a result of any kind of run, with the remarks that its table cannot make. These name the variants
-// that stall or reject the values, but not other failures, which a report lists separately.
-func Conclude(r *report.Report, result *answer.Result) doc.Conclusion {
-	var sentences []string
-	if r.Run.Design.Kind == results.RunExplanation {
-		sentences = explain(r, result)
-	}
-	if sentences == nil {
-		sentences = append([]string{state(r, result)}, describeLimits(r, result)...)
-		if result.Kind == answer.Inconclusive { // lead with what is certain
-			sentences = append(sentences[1:], sentences[0])
-		}
-		sentences = slices.Concat(
-			sentences,
-			advice.Reasons(r, result),
-			advice.StateFurtherPairs(r, result),
-			[]string{advice.StateHiddenDifference(r, result)},
-			advice.ExplainUnexercised(r, result),
-			[]string{advice.ExplainSnapshots(r, *result)},
-		)
-	}
-	if sentences = xslices.Without(sentences, ""); len(sentences) == 0 {
+// wording returns the sentences about a result, the most important first. Some may be empty.
+type wording func(r *report.Report, result *answer.Result) []string
+
+func (w wording) conclusion(r *report.Report, result *answer.Result) doc.Conclusion {
+	sentences := xslices.Without(w(r, result), "")
+	if len(sentences) == 0 {
 		return doc.Conclusion{}
 	}
 	return doc.Conclusion{Text: sentences[0], Remarks: sentences[1:]}
 }
 
+// conclude is the wording of any result, unless its study has a question of its own.
+func conclude(r *report.Report, result *answer.Result) []string {
+	return withRemarks(r, result, state(r, result))
+}
+
+// withRemarks adds to a statement what the table of its result cannot say. The remarks name the variants that stall or
+// reject the values, but not other failures, which a report lists separately.
+func withRemarks(r *report.Report, result *answer.Result, statement string) []string {
+	sentences := append([]string{statement}, describeLimits(r, result)...)
+	if result.Kind == answer.Inconclusive { // lead with what is certain
+		sentences = append(sentences[1:], sentences[0])
+	}
+	return slices.Concat(
+		sentences,
+		advice.Reasons(r, result),
+		advice.StateFurtherPairs(r, result),
+		[]string{advice.StateHiddenDifference(r, result)},
+		advice.ExplainUnexercised(r, result),
+		[]string{advice.ExplainSnapshots(r, *result)},
+	)
+}
+
 // state gives the choice of a result and its figure. It returns "" if the remarks say all there is to say.
 func state(r *report.Report, result *answer.Result) string {
-	if r.Run.Design.Kind == results.RunRateCurve {
-		return describeRates(r, result)
-	}
 	switch result.Kind {
 	case answer.KeepBaseline, answer.UseGood, answer.AvoidLosers:
 		if advice.Choice(r, result) == "" {

@@ -7,6 +7,6 @@
 //	[OfGate]          whether a change is a regression
 //
 // Each returns [report.Findings]: the conclusions, the rows of the table of variants, the large numbers of the page,
-// and any chart of its own. All begin with the same rows, and with the conclusions of [Conclude], which says first
-// what to do, and then gives the evidence.
+// and any chart of its own. All begin with the same rows, and with conclusions that say first what to do, and
+// then give the evidence.
 package findings

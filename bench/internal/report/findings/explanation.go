@@ -60,7 +60,7 @@ func OfExplanation(r *report.Report) report.Findings {
 // ofConfirmation words the comparison of the changes that a screening has selected.
 func ofConfirmation(r *report.Report) report.Findings {
 	result := &r.Answer.Results[0]
-	f := newFindings(r)
+	f := newFindings(r, explain)
 	if result.Remedy != "" {
 		next := NextRequest(r.Run.Request, r.Run.Variant(result.Remedy))
 		f.Next = doc.Command{Purpose: "Next bottleneck", Line: next.String()}
@@ -87,8 +87,7 @@ func isRanked(r *report.Report, result *answer.Result) bool {
 	return !baselineFails(r, result) && result.Baseline == r.Run.Design.Groups[0].Baseline && result.Confidence > 0
 }
 
-// explain returns the sentences of the conclusion of --explain, or nil if the usual ones have to say why nothing
-// can be ranked.
+// explain is the wording of --explain. If nothing can be ranked, the usual one says why.
 func explain(r *report.Report, result *answer.Result) []string {
 	var sentences []string
 	switch {
@@ -110,7 +109,7 @@ func explain(r *report.Report, result *answer.Result) []string {
 			optionNotes(r, helpfulSettings(r, result)...),
 			[]string{offerTimeout(r, result), describeCPU(r), advice.ExplainSnapshots(r, *result)})
 	default:
-		return nil
+		return conclude(r, result)
 	}
 	if hasForeignElection(r) {
 		return append([]string{foreignElection}, sentences...)

@@ -25,7 +25,7 @@ func OfGate(r *report.Report) report.Findings {
 	if g == nil {
 		return OfComparison(r)
 	}
-	f := newFindings(r)
+	f := newFindings(r, conclude)
 	f.Stats, f.Verdict = gateStats(r, g), GateVerdict(g)
 	f.Failures = nil // the table shows the problem of each row
 	for i := range f.Tables {

@@ -31,7 +31,7 @@ func OfLoad(r *report.Report) report.Findings {
 	if usage.Value != "" {
 		conclusion = usage.Name + ": " + usage.Value + "."
 	}
-	f := newFindings(r)
+	f := newFindings(r, conclude)
 	f.Results[0].Text = conclusion
 	f.Stats = m.stats(r)
 	f.Next = doc.Command{Purpose: "Explain", Line: r.Run.ExplainCommand}

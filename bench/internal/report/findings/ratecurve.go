@@ -17,7 +17,9 @@ import (
 
 // OfRateCurve words the run of a curve of rates.
 func OfRateCurve(r *report.Report) report.Findings {
-	f := newFindings(r)
+	f := newFindings(r, func(r *report.Report, curve *answer.Result) []string {
+		return withRemarks(r, curve, describeRates(r, curve))
+	})
 	f.Stats = rateStats(r)
 	f.Chart = plot.Saturation(r, results.MetricP50) // every report has the one of p99
 	for _, t := range f.Tables {

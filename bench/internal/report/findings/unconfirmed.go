@@ -35,7 +35,7 @@ func concludeUnconfirmed(run *results.Run) string {
 // ofUnconfirmed words such a run.
 func ofUnconfirmed(r *report.Report) report.Findings {
 	e := r.Run.Experiment.Explanation
-	f := newFindings(r)
+	f := newFindings(r, explain)
 	f.Incomplete = fmt.Sprintf("The confirmation has only %d of its %d trials.",
 		r.Run.TrialsCompleted, r.Run.TrialsPlanned)
 	if e.Unfinished != "" {
