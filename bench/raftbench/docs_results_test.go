@@ -43,7 +43,7 @@ func TestKeyResults(t *testing.T) {
 			require.Contains(t, report, tt.advice)
 			if tt.hasChange {
 				stated := findNumber(t, `about\s(\d+)%`, claim)
-				printed := findNumber(t, ` [+-](\d+)% (?:\[[^]]+\] )?(?:use|avoid) `, report)
+				printed := findNumber(t, `=> [^%]* (\d+)% (?:lower|higher)`, report)
 				assert.InEpsilon(t, printed, stated, 0.25, "%s", out)
 			}
 		})

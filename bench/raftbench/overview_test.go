@@ -122,7 +122,7 @@ func TestOverviewSkipsPointlessParts(t *testing.T) {
 		"chunking=paced":         "^chunking: .*;mixed-sizes: it has its own conditions; to change chunking, [^;]*;$",
 		"op=get":                 "^batching: .*;chunk-size: .* op, .*;mixed-sizes: ",
 		"rate=100":               "^batching: .*;chunk-size: .* rate, ",
-		"nodes=1":                "^append-size: .* followers.*;chunking: .*;message-limit: .*;chunk-size: ",
+		"nodes=1":                "^append-size: .* followers.*;chunking: .*;message-limit: .*;mixed-sizes: ",
 	} {
 		_, plan, err := planOverviewWith(t, settings)
 		require.NoError(t, err, settings)

@@ -299,7 +299,7 @@ func (o *outputs) choiceOf(result *statedResult) string {
 }
 
 // quotedChange matches the size of a change in a sentence, with its direction.
-var quotedChange = regexp.MustCompile(`(lower or |may be up to )?([\d.]+[%x]) (lower|higher|as high|the )`)
+var quotedChange = regexp.MustCompile(`( or |may be up to )?([\d.]+[%x]) (lower|higher|as high|the )`)
 
 // checkFigures checks that the table has each change that a conclusion quotes, with the same sign.
 func (o *outputs) checkFigures(t *testing.T, result *statedResult) {

@@ -45,8 +45,8 @@ func wideTable() doc.Table {
 	return table
 }
 
-// The page is at most five screens tall and never wider than the window, and no table needs scrolling. A row
-// expands when it is clicked, or when the URL's fragment names it.
+// The page is at most five screens tall and never wider than the window, and only on a phone does a table scroll.
+// A row expands when it is clicked, or when the URL's fragment names it.
 func TestChromium(t *testing.T) {
 	b := startBrowser(t)
 	for name, r := range map[string]*report.Report{
@@ -64,7 +64,10 @@ func TestChromium(t *testing.T) {
 			b.check(`location.hash = "v02"; all("#v02")[0].closest("tr").nextElementSibling.offsetHeight > 300`,
 				"%s at %d follows a link", name, width)
 			b.check(`all("tr details").forEach(row => { row.open = true });
-				all(".scroll").every(box => box.scrollWidth <= box.clientWidth)`, "%s at %d scrolls", name, width)
+				all(".more > td > *").every(box => box.offsetWidth < innerWidth)`, "%s at %d has wide details", name, width)
+			if width == desktop {
+				b.check(`all(".scroll").every(box => box.scrollWidth <= box.clientWidth)`, "%s scrolls", name)
+			}
 		}
 	}
 }

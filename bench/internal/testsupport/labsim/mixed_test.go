@@ -40,7 +40,7 @@ func TestMixedLoad(t *testing.T) {
 			name:  "a percentile is that of the slowest type",
 			truth: groundTruth{PutDelay: newBuild},
 			args:  rare + builds + "--metric p99", // too few puts have a p99, so their median stands in
-			want:  `=> Keep build=old\. Its put p50 latency is \d+% lower than with new`,
+			want:  `=> Keep build=old\. With new, put p50 latency is [\d.]+x as high`,
 		},
 		{
 			name:  "a metric may name a type",
@@ -77,7 +77,7 @@ func TestMixedLoad(t *testing.T) {
 		{
 			name: "a gate of identical builds",
 			args: mixed + "0.5 " + builds + "--max-regression 20%",
-			want: `=> PASSED: .* put-mean .* get-mean`,
+			want: `=> PASSED: .* mean vs baseline .* build=new put [^]]+\] get [^]]+\]`,
 		},
 	}) {
 		t.Run(c.name, func(t *testing.T) {
