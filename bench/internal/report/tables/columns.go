@@ -124,7 +124,7 @@ func explanatoryColumns(r *report.Report, primary string) []string {
 		}
 	case results.CostToLarge(primary) != "":
 		return []string{results.CostToLarge(primary)}
-	case r.Run.Design.Kind == results.RunRateCurve:
+	case slices.ContainsFunc(r.Run.Design.Groups, func(g results.Group) bool { return g.Goal.Axis == param.Rate.Name }):
 		return []string{results.MetricThroughput, results.MetricP50}
 	case isCompared(param.Chunking.Name):
 		return []string{results.MetricChunksPerAppend}

@@ -201,7 +201,10 @@ var sourceClaims = []struct {
 	{
 		claim:   "only the plan and the choice of the study depend on the kind of a run",
 		pattern: `results\.Run(Load|Comparison|RateCurve|Gate|Explanation)\b`,
-		allowed: []string{"experiment/design", "experiment", "command/resolve", "study/all", "study/ratecurve"},
+		allowed: []string{
+			"experiment/design", "experiment", "command/resolve", "study/all", "study/ratecurve",
+			"report/diff", // it plans the comparison of two saved runs
+		},
 	},
 	{
 		claim:   "settings are read through package param, and not by a literal",
