@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/report"
@@ -48,6 +49,15 @@ func TestRecommend(t *testing.T) {
 func TestRecommendTheOnlyVariantThatWorks(t *testing.T) {
 	run := runtest.FailVariant(runtest.Comparison(runtest.Throughputs{"codec=a": base, "codec=b": base}), "v02", "crash")
 	assert.Equal(t, "Keep codec=a: no other variant handles this load.", advice.Recommend(analyze(run)))
+}
+
+// By chance, the intervals can prove that a variant is good, but leave open whether its equal, the default, is.
+func TestDefaultIsNotReplacedByItsEqual(t *testing.T) {
+	r, result := compare(runtest.Throughputs{"codec=a": base, "codec=b": base, "codec=c": slower})
+	result.Rows[0].Judgment = answer.Judgment{Advice: answer.Undecided, Reason: answer.ReasonImprecise}
+	result.Best = "v02"
+	require.True(t, result.Recommends("v02"))
+	assert.Equal(t, "v01", advice.Choice(r, result))
 }
 
 func TestDefaultIsKeptIfNothingBeatsIt(t *testing.T) {

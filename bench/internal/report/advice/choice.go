@@ -6,6 +6,7 @@ import (
 	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results/param"
+	"raftlab/bench/internal/stats"
 	"raftlab/internal/xslices"
 )
 
@@ -13,15 +14,20 @@ import (
 // something beats it.
 func Choice(r *report.Report, result *answer.Result) string {
 	baseline := result.Row(result.Baseline)
+	mayBeKept := baseline.Reason == answer.ReasonImprecise && r.Run.Variant(result.Baseline).Baseline
 	switch {
 	case baseline.Advice == answer.Use:
 		return result.Baseline
-	case result.Recommends(result.Best):
+	case result.Recommends(result.Best) && (!mayBeKept || showsGain(result.Row(result.Best).Comparison)):
 		return result.Best
-	case baseline.Reason == answer.ReasonImprecise && r.Run.Variant(result.Baseline).Baseline:
+	case mayBeKept:
 		return result.Baseline
 	}
 	return ""
+}
+
+func showsGain(c *answer.Comparison) bool {
+	return c != nil && (c.Verdict == stats.Better || c.ClearGain() != nil)
 }
 
 // Verb returns "keep" for the ID of a baseline that the experiment names, and otherwise "use".
