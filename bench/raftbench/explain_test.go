@@ -129,7 +129,7 @@ func TestExplainFindsPlantedBottleneck(t *testing.T) {
 				return strings.HasPrefix(c.Name, want) && c.ClearGain() != nil
 			})
 			require.True(t, isFound, "%s should be a clear gain:\n%s", want, stdout)
-			assert.Regexp(t, `(?m)^ +settings\n(.*\n)*? +`+regexp.QuoteMeta(want), stdout)
+			assert.Regexp(t, `(?m)^ +changes to the settings\n(.*\n)*? +`+regexp.QuoteMeta(want), stdout)
 			require.NotEmpty(t, result.Remedy, stdout)
 			checkRecommendation(t, dir, stdout, studytest.Report(readRun(t, dir)).Variant(result.Remedy))
 		})
