@@ -66,5 +66,5 @@ func TestExplainNamesPreVoteForAReturningFollower(t *testing.T) {
 	_, output, err := tryRun(t, etcdRaftPreset+" --explain --cores 0 --storage wal --disk-delay 2ms "+
 		"--link-delay 25ms --rate 50 --keys 10 -d 9s", "partition follower at 1s for 4s")
 	require.NoError(t, err, output)
-	assert.Regexp(t, `(?m)^ +changes to the settings\n(.+\n)*? +PreVote=true `, output, "it must be among the confirmed changes")
+	assert.Regexp(t, `(?m)^ +changes to the settings\n(.+\n)*? +PreVote=true `, output, "it must be confirmed")
 }

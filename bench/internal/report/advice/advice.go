@@ -18,22 +18,29 @@ import (
 func Recommend(r *report.Report, result *answer.Result) string {
 	w := newWriter(r, result)
 	id := Choice(r, result)
-	choice := phrase.Capitalize(Verb(r, id)) + " " + w.name(id)
+	verb, name := phrase.Capitalize(Verb(r, id)), w.name(id)
 
 	pair := result.Pair
 	if own := result.Row(id).Comparison; own != nil && (pair == nil || !r.Run.IsSameChoice(pair.Variant, id)) {
 		pair = own.OrBestCase() // the deciding pair would be about a variant that the conclusion does not name
 	}
+	evidence := ". " + w.figure(pair, id)
 	switch {
 	case !hasFigure(pair):
-		return choice + ": no other variant handles this load."
+		evidence = ": no other variant handles this load."
 	case !result.Recommends(id):
-		choice += ": nothing was shown to beat it"
+		evidence = ": nothing was shown to beat it" + evidence
 	case id == result.Baseline && pair.Verdict != stats.Worse:
-		choice += ": nothing beats it by " + humanize.Percent(stats.EquivalenceMargin)
+		evidence = ": nothing beats it by " + humanize.Percent(stats.EquivalenceMargin) + evidence
 	}
-	return choice + ". " + w.figure(pair, id)
+	if id == result.Baseline && len(verb+" "+name+evidence) > maxLength {
+		name = answer.TheBaseline // the table marks it
+	}
+	return verb + " " + name + evidence
 }
+
+// maxLength is the length of a conclusion that fills two lines of a terminal.
+const maxLength = 2 * (80 - len("  => "))
 
 // AdviseAgainst words a result that has variants to avoid, but no [Choice]: "Avoid chunk-size=4KiB and 64KiB. With
 // 4KiB, throughput is 31% lower than with 1MiB."
