@@ -175,10 +175,13 @@ func TestCopyOfAnExperimentReportsLikeItsPart(t *testing.T) {
 	code, own, stderr := raftbench(t.Context(), "run", experimentFile(t, source), "--seed", "1")
 	require.Equal(t, exitDone, code, stderr)
 
-	figures := regexp.MustCompile(`[\d.]+|[▏▎▍▌▋▊▉█]+`) // goroutines are not scheduled alike in two simulations
+	// Goroutines are not scheduled alike in two simulations, and trials that agree exactly have no interval.
+	figures := regexp.MustCompile(`[\d.]+|[▏▎▍▌▋▊▉█]+`)
+	intervals := regexp.MustCompile(`95% CI|\[[^]]*\]`)
 	for _, pattern := range []string{`(?s)=> .*?an fsync\.\n`, `(?m)^ +chunking +small-p99.*\n.*\n.*\n`} {
 		excerpt := func(text string) string {
-			return unwrap(figures.ReplaceAllString(regexp.MustCompile(pattern).FindString(text), "N"))
+			text = intervals.ReplaceAllString(regexp.MustCompile(pattern).FindString(text), "")
+			return unwrap(figures.ReplaceAllString(text, "N"))
 		}
 		require.NotEmpty(t, excerpt(part), part)
 		assert.Equal(t, excerpt(part), excerpt(own))
