@@ -93,9 +93,9 @@ func TestSummarySaysWhatToChoose(t *testing.T) {
 			run:  cliff,
 			want: `loopback, .*in real time\nchunk-size \| keep 1MiB \| 4KiB: throughput -\d+%; 64KiB: throughput -\d+%; `,
 		},
-		"a winner":  {run: disturb(sizes, "v02", 2, 0), want: `use 32KiB \| 1MiB: misses a change of \S+ in throughput`},
+		"a winner":  {run: disturb(sizes, "v02", 2, 0), want: `use 32KiB \| 1MiB: forgoes the gain \(throughput 2\.0x\)`},
 		"no winner": {run: disturb(sizes, "v02", 1, 0.8), want: `keep 1MiB \| .*32KiB.*: undecided`},
-		"latency":   {run: simulateMixedSizes(t), want: `chunking \| use paced \| fragment: misses a change of -75% in`},
+		"latency":   {run: simulateMixedSizes(t), want: `chunking \| use paced \| fragment: forgoes the gain \(.* -75%\)`},
 		"a failure": {
 			run:  runtest.FailVariant(simulateMixedSizes(t), "v02", "node 1 has exited"),
 			want: `^Part 1: no advice on x, because some or all of the variants failed\.$`,

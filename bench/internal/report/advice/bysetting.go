@@ -62,7 +62,8 @@ func BySetting(r *report.Report, result *answer.Result) []SettingChoice {
 func describeGain(r *report.Report, result *answer.Result, id string) string {
 	own := result.Row(id).Comparison.OrBestCase()
 	gain := cmp.Or(own.ClearGain(), own)
-	return newWriter(r, result).withLoad("misses a change of "+phrase.ChangeOrVerdict(gain)+" in "+quantityOf(gain), gain)
+	change := newWriter(r, result).withLoad(quantityOf(gain)+" "+phrase.ChangeOrVerdict(gain), gain)
+	return "forgoes the gain (" + change + ")"
 }
 
 // costOfOthers says what it costs to give one of some settings another value than that of the baseline. If it costs
