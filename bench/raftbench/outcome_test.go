@@ -213,7 +213,7 @@ func TestKeysThatDoNotFitStopTheCommand(t *testing.T) {
 // for a disk that has filled up during the run.
 func TestResultSurvivesFailedWrites(t *testing.T) {
 	const hlog = "histograms/v01-r1.hlog"
-	for _, file := range []string{rundir.RunFile, rundir.ResultsFile, page.HTMLFile, hlog} {
+	for _, file := range []string{rundir.RunFile, rundir.BatchesFile, rundir.ResultsFile, page.HTMLFile, hlog} {
 		for _, repetitions := range []string{"1", "2"} {
 			t.Run(file+"/"+repetitions, func(t *testing.T) {
 				dir := newRunPath(t)
@@ -226,7 +226,8 @@ func TestResultSurvivesFailedWrites(t *testing.T) {
 				assert.Equal(t, exitFailed, code)
 				assert.Contains(t, stdout, "Throughput")
 				assert.NotContains(t, unwrap(stdout), "write "+dir, "the trial is valid")
-				isCutShort := repetitions == "2" && file != page.HTMLFile
+				isWrittenAtEnd := file == rundir.RunFile || file == page.HTMLFile
+				isCutShort := repetitions == "2" && !isWrittenAtEnd
 				assert.Equal(t, isCutShort, strings.Contains(unwrap(stdout), "of the planned"), stdout)
 				assert.Contains(t, stderr, "write "+filepath.Join(dir, file))
 			})

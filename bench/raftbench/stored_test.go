@@ -28,16 +28,20 @@ import (
 // schema, add another archive.
 func chdirToStoredFiles(t *testing.T) (runs []string) {
 	t.Helper()
-	archive, err := zip.OpenReader("testdata/schema-10.zip")
+	chdirToArchive(t, "testdata/schema-10.zip")
+	runs, err := rundir.List(runsRoot)
+	require.NoError(t, err)
+	require.Len(t, runs, 14)
+	return runs
+}
+
+func chdirToArchive(t *testing.T, path string) {
+	t.Helper()
+	archive, err := zip.OpenReader(path)
 	require.NoError(t, err)
 	t.Chdir(t.TempDir())
 	require.NoError(t, os.CopyFS(".", archive))
 	require.NoError(t, archive.Close())
-
-	runs, err = rundir.List(runsRoot)
-	require.NoError(t, err)
-	require.Len(t, runs, 14)
-	return runs
 }
 
 func readJSON[T any](t *testing.T, path string) (value T) {
@@ -97,6 +101,16 @@ func TestStoredRunsOpenWhole(t *testing.T) {
 	rec, err := recording.Read(file)
 	require.NoError(t, err)
 	assert.NotEmpty(t, rec.Messages)
+}
+
+// The archive has a run of schema 10 that received SIGKILL. Never record it again.
+func TestStoredKilledRunKeepsItsTrials(t *testing.T) {
+	chdirToArchive(t, "testdata/killed-10.zip")
+	run := readRun(t, "killed")
+	assert.False(t, run.Complete)
+	require.Len(t, run.Trials, 1)
+	stored := readJSON[map[string]any](t, filepath.Join("killed", rundir.BatchesFile))
+	assertKeeps(t, "trials", stored["trials"], asJSON(t, run.Trials))
 }
 
 // verdicts is the part of results.json that depends neither on wording nor on how figures are shown.

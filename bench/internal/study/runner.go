@@ -45,6 +45,7 @@ type Runner struct {
 // Store keeps the record of a run. Its methods are those of a run directory.
 type Store interface {
 	WriteRun(run *results.Run) error
+	AppendTrials(run *results.Run, n int) error
 	Err() error
 }
 
@@ -102,7 +103,7 @@ func (r *Runner) Execute(ctx context.Context, cfg lab.Config, observer Observer)
 	r.path = cfg.Dir.Path
 	r.begin(cfg.Dir, observer)
 	l := lab.New(cfg, r.Planner, r.Run, r.observer.Notify)
-	if err := r.save(); err != nil {
+	if err := r.store.WriteRun(r.Run); err != nil {
 		return err
 	}
 
@@ -160,7 +161,7 @@ func (r *Runner) adopt(plan Plan) {
 func (r *Runner) end(err error) error {
 	r.Run.Ended = time.Now()
 	r.Run.Complete = err == nil
-	saveErr := r.save()
+	saveErr := r.store.WriteRun(r.Run)
 	if errors.Is(err, context.Canceled) { // the user knows of the interrupt, but not that the record is lost
 		return cmp.Or(saveErr, err)
 	}
@@ -214,7 +215,7 @@ func (r *Runner) jobsAfter(job lab.Job) []lab.Job {
 	return r.jobs[i+1:]
 }
 
-// record appends trials to the run and saves it. If that fails, the run stops before its next batch, so
+// record appends trials to the run and saves them. If that fails, the run stops before its next batch, so
 // that it is still complete if this was the last one.
 func (r *Runner) record(trials []results.Trial) {
 	if len(trials) == 0 {
@@ -229,7 +230,7 @@ func (r *Runner) record(trials []results.Trial) {
 		r.Run.Trials = append(r.Run.Trials, trials[i])
 	}
 	r.Run.TrialsCompleted = len(r.Run.Trials)
-	_ = r.save() // r.store keeps the error
+	_ = r.store.AppendTrials(r.Run, len(trials)) // r.store keeps the error
 }
 
 // notifyOfProblem reports the first failed or invalid trial of each variant, so that a user whose
@@ -267,6 +268,3 @@ func (r *Runner) expect(batches []lab.Batch) {
 	r.clock.pending = r.plannedTrials(batches...)
 	r.Run.TrialsPlanned = len(r.Run.Trials) + len(r.clock.pending)
 }
-
-// save writes the run to its store.
-func (r *Runner) save() error { return r.store.WriteRun(r.Run) }

@@ -1,6 +1,7 @@
 package rundir
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"io"
@@ -17,7 +18,7 @@ import (
 // writeBenchfmt writes the valid measured trials of a run in the Go benchmark format, which
 // benchstat reads. See https://go.dev/design/14313-benchmark-format.
 func writeBenchfmt(w io.Writer, run *results.Run) error {
-	var b strings.Builder
+	var b bytes.Buffer
 	writeBenchfmtHeader(&b, run)
 
 	// Baselines come first, because benchstat compares everything with the first value of an axis.
@@ -27,18 +28,16 @@ func writeBenchfmt(w io.Writer, run *results.Run) error {
 				continue
 			}
 			for _, t := range run.TrialsOf(v.ID, results.TrialMeasured) {
-				if t.Outcome == results.OutcomeOK && t.Operations > 0 {
-					writeBenchfmtLine(&b, run, &v, t)
-				}
+				writeBenchfmtLine(&b, run, &v, t)
 			}
 		}
 	}
 
-	_, err := io.WriteString(w, b.String())
+	_, err := b.WriteTo(w)
 	return err
 }
 
-func writeBenchfmtHeader(b *strings.Builder, run *results.Run) {
+func writeBenchfmtHeader(b *bytes.Buffer, run *results.Run) {
 	// The commit, time and seed are written as comments. As configuration lines they would make
 	// benchstat put each run into a table of its own.
 	env := &run.Environment
@@ -91,7 +90,7 @@ func writeBenchfmtHeader(b *strings.Builder, run *results.Run) {
 // writeBenchfmtSettings writes the settings that the names of the benchmarks leave out as configuration
 // lines, so that benchstat does not pool runs that differ in them. A setting that follows from an axis,
 // as conns does from clients, lists all its values, because the variants of a run belong in one table.
-func writeBenchfmtSettings(b *strings.Builder, run *results.Run) {
+func writeBenchfmtSettings(b *bytes.Buffer, run *results.Run) {
 	values := map[string][]string{}
 	for _, v := range run.MeasuredVariants() {
 		for name, value := range v.Config {
@@ -107,7 +106,11 @@ func writeBenchfmtSettings(b *strings.Builder, run *results.Run) {
 	}
 }
 
-func writeBenchfmtLine(b *strings.Builder, run *results.Run, v *results.Variant, t *results.Trial) {
+// writeBenchfmtLine writes a trial if it is a valid measured one.
+func writeBenchfmtLine(b *bytes.Buffer, run *results.Run, v *results.Variant, t *results.Trial) {
+	if t.Kind != results.TrialMeasured || t.Superseded || t.Outcome != results.OutcomeOK || t.Operations == 0 {
+		return
+	}
 	writeValue := func(value float64, unit string) {
 		fmt.Fprintf(b, " %s %s", strconv.FormatFloat(value, 'f', -1, 64), unit)
 	}

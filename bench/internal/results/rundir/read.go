@@ -23,16 +23,21 @@ var embeddedStruct = regexp.MustCompile(`\b[A-Z]\w*\.`)
 // minSchema is the first schema that every later release reads. It never rises.
 const minSchema = 10
 
-// Read reads and validates run.json in a run directory. It returns a *UsageError if the file is
-// missing or corrupt, or if its schema is below 10 or above [results.Schema].
+// Read reads and validates the run in a directory, including the trials of [Dir.AppendTrials]. It returns a
+// *UsageError if run.json is missing, if its schema is below 10 or above [results.Schema], or if a file is corrupt.
 func Read(dir string) (*results.Run, error) {
+	// The batches come first, because a run that ends in between moves them into run.json.
+	batchesPath := filepath.Join(dir, BatchesFile)
+	batches, batchesErr := os.ReadFile(batchesPath) //nolint:gosec // the caller chooses the directory
 	path := filepath.Join(dir, RunFile)
-	data, err := os.ReadFile(path) //nolint:gosec // the caller chooses the directory
+	data, err := os.ReadFile(path) //nolint:gosec // as above
 	switch {
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR):
 		return nil, results.Usagef("%s is not a run directory: %s: %w", dir, RunFile, fs.ErrNotExist)
 	case err != nil:
 		return nil, err
+	case batchesErr != nil && !errors.Is(batchesErr, fs.ErrNotExist):
+		return nil, batchesErr
 	}
 
 	// The schema is checked on its own, because the fields of another one may fail to decode.
@@ -60,6 +65,9 @@ func Read(dir string) (*results.Run, error) {
 		return nil, results.Usagef("%s is truncated or corrupt: %w at byte %d", path, err, len(data))
 	}
 
+	if err := addBatches(run, batches); err != nil {
+		return nil, results.Usagef("%s: %w", batchesPath, err)
+	}
 	if err := run.Validate(); err != nil {
 		return nil, results.Usagef("%s: %w", path, err)
 	}

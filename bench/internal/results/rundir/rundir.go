@@ -21,15 +21,18 @@ const (
 	RunFile = "run.json"
 	// ResultsFile holds the results in the Go benchmark format.
 	ResultsFile = "results.txt"
+	// BatchesFile holds the trials that run.json lacks, until the run ends.
+	BatchesFile = "batches.jsonl"
 	// progressFile exists only while the run is in progress.
 	progressFile = ".progress.json"
 )
 
+const fileMode = 0o640
+
 // ErrNotSaved means that a file of a run could not be written, for example because the disk is full.
 var ErrNotSaved = errors.New("the run was not saved in full")
 
-// Dir is the directory of a run that is in progress. run.json is replaced atomically after every
-// batch of trials, so an interrupted run remains readable and is marked as incomplete.
+// Dir is the directory of a run that is in progress.
 type Dir struct {
 	// Path is the path of the directory.
 	Path string
@@ -75,6 +78,9 @@ func (d *Dir) WriteRun(run *results.Run) error {
 		encoder.SetIndent("", " ") // readHeader relies on this indentation
 		return encoder.Encode(run)
 	})
+	if runErr == nil {
+		_ = os.Remove(filepath.Join(d.Path, BatchesFile)) // if it stays, Read skips what run.json has
+	}
 	resultsErr := WriteFile(filepath.Join(d.Path, ResultsFile), func(w io.Writer) error {
 		return writeBenchfmt(w, run)
 	})
@@ -82,8 +88,8 @@ func (d *Dir) WriteRun(run *results.Run) error {
 	return d.Err()
 }
 
-// Err returns the first error of WriteRun or CreateFile, wrapped in [ErrNotSaved], or nil. A caller
-// that has a result to deliver can thus ignore their errors, and leave them to the owner of the run.
+// Err returns the first error of WriteRun, AppendTrials or CreateFile, wrapped in [ErrNotSaved], or nil. A
+// caller that has a result to deliver can thus ignore their errors, and leave them to the owner of the run.
 func (d *Dir) Err() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -154,7 +160,7 @@ func WriteFile(path string, write func(io.Writer) error) error {
 	if err == nil { // after a failed write, Flush would only repeat the error
 		err = w.Flush()
 	}
-	err = errors.Join(err, tmp.Chmod(0o640), tmp.Close())
+	err = errors.Join(err, tmp.Chmod(fileMode), tmp.Close())
 	if err == nil {
 		err = os.Rename(tmp.Name(), path)
 	}

@@ -79,6 +79,9 @@ type Discard struct{}
 // WriteRun implements study.Store.
 func (Discard) WriteRun(*results.Run) error { return nil }
 
+// AppendTrials implements study.Store.
+func (Discard) AppendTrials(*results.Run, int) error { return nil }
+
 // Err implements study.Store.
 func (Discard) Err() error { return nil }
 
