@@ -45,8 +45,9 @@ func NamesNode(key string, id uint64) bool {
 // KeyFor returns the key that determines the named setting on a node. That is the key of values that
 // names the node, of which there must be at most one, or else the name itself.
 func KeyFor(values map[string]string, name string, id uint64) string {
+	prefix := name + "@"
 	for key := range values {
-		if NameOf(key) == name && NamesNode(key, id) {
+		if strings.HasPrefix(key, prefix) && NamesNode(key, id) {
 			return key
 		}
 	}

@@ -65,6 +65,9 @@ func (s Setting) parseBasic(value string) (problem string, err error) {
 	case field.CanInt():
 		n, err := strconv.ParseInt(expandSuffix(value), 10, field.Type().Bits())
 		field.SetInt(n)
+		if err == nil {
+			return "", nil
+		}
 		if _, durationErr := ParseDuration(value); durationErr == nil {
 			// The user has probably taken a count, such as a number of ticks, for a duration.
 			return "must be an integer without a unit: " + s.Usage, err

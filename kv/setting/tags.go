@@ -13,13 +13,18 @@ import (
 
 // settingsByType caches the result of unboundSettings. Parsing tags is slow, and expanding an
 // experiment looks up settings thousands of times.
-var settingsByType sync.Map // map[reflect.Type][]Setting
+var settingsByType sync.Map // map[reflect.Type]*declarations
 
-// unboundSettings returns the settings of a struct type, not yet bound to the fields of any value.
-// The slice is shared and must not be modified.
-func unboundSettings(t reflect.Type) []Setting {
+// declarations are the settings of a struct type, not yet bound to the fields of any value.
+type declarations struct {
+	list   []Setting
+	byName map[string]*Setting // which includes their aliases
+}
+
+// unboundSettings returns the settings of a struct type. They are shared and must not be modified.
+func unboundSettings(t reflect.Type) *declarations {
 	if cached, ok := settingsByType.Load(t); ok {
-		return cached.([]Setting)
+		return cached.(*declarations)
 	}
 
 	var help map[string]string
@@ -44,8 +49,14 @@ func unboundSettings(t reflect.Type) []Setting {
 		}
 	}
 
-	settingsByType.Store(t, settings)
-	return settings
+	d := &declarations{list: settings, byName: map[string]*Setting{}}
+	for i, s := range slices.Backward(settings) { // the first setting with a name takes precedence
+		for _, name := range append([]string{s.Name}, s.Aliases...) {
+			d.byName[name] = &settings[i]
+		}
+	}
+	settingsByType.Store(t, d)
+	return d
 }
 
 func parseTag(tag reflect.StructTag) Setting {

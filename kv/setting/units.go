@@ -142,7 +142,11 @@ func (r Rate) BitString() string {
 }
 
 // IsInBits reports whether a value is written as a rate in bits per second.
-func IsInBits(value string) bool { return bitRatePattern.MatchString(value) }
+func IsInBits(value string) bool {
+	// Each value of each variant is checked, and the pattern is slow.
+	hasUnit := strings.HasSuffix(value, "bps") || strings.Contains(strings.ToLower(value), "bit")
+	return hasUnit && bitRatePattern.MatchString(value)
+}
 
 // InBytes converts a rate in bits per second to the form of [Rate.String], and returns any other value
 // unchanged. Equal rates are then equal strings.

@@ -22,7 +22,7 @@ func TestDeclarationsAreComplete(t *testing.T) {
 	limitByCounter := map[string]string{}
 	assert.NoError(t, setting.ValidateTags(&new(Experiment).Measure))
 	assert.NotPanics(t, func() { cli.GroupBySubject(setting.List(&defaults.Node)) })
-	for _, config := range defaults.structs() {
+	for config := range defaults.structs() {
 		assert.NoError(t, setting.ValidateTags(config))
 		for _, s := range setting.List(config) {
 			assert.NotEmpty(t, s.Role, "%s needs a role tag; see setting.Role", s.Name)

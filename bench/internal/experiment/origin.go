@@ -59,7 +59,7 @@ func (e *Experiment) IsMistake(key string) bool {
 func checkAllowedInFile(targets *driver.Registry, key string) error {
 	name := setting.NameOf(key)
 	isProgram := name == param.ServerBin.Name
-	for _, config := range new(DefaultSettings(targets.Focus(targets.Names()))).structs() {
+	for config := range new(DefaultSettings(targets.Focus(targets.Names()))).structs() {
 		if s, ok := setting.Lookup(config, name); ok && s.GoType() == reflect.TypeFor[cluster.Program]() {
 			isProgram = true
 		}

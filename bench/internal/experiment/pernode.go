@@ -2,9 +2,9 @@ package experiment
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/results"
@@ -116,12 +116,13 @@ func checkNamedNodes(candidates []candidate) error {
 // fingerprintOf returns a text that is equal for variants whose settings have the same values, even if
 // one of them repeats the value of all nodes for some nodes.
 func fingerprintOf(config map[string]string) string {
-	distinct := map[string]string{}
+	var distinct []string
 	for key, value := range config {
 		value = setting.InBytes(value)
 		if !setting.IsPerNode(key) || value != setting.InBytes(config[setting.NameOf(key)]) {
-			distinct[key] = value
+			distinct = append(distinct, key+"="+value)
 		}
 	}
-	return fmt.Sprint(distinct)
+	slices.Sort(distinct)
+	return strings.Join(distinct, "\x00") // no flag can contain it
 }

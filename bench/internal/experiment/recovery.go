@@ -47,9 +47,12 @@ func (v *Variant) recovery() results.Recovery {
 		FixedBackoff:       known.FixedBackoff,
 		Settings:           map[results.TuningRule][]string{},
 	}
+	declared := v.declarations(nil)
 	add := func(rule results.TuningRule, names []string) {
 		for _, name := range names {
-			if name = v.NameOf(name); len(v.keysOf(name)) > 0 && v.hasSetting(name) {
+			name = v.NameOf(name)
+			isDeclared := slices.ContainsFunc(declared, func(s setting.Setting) bool { return s.Name == name })
+			if isDeclared && len(v.keysOf(name)) > 0 {
 				r.Settings[rule] = append(r.Settings[rule], name)
 			}
 		}
@@ -71,10 +74,6 @@ func (v *Variant) recovery() results.Recovery {
 	add(results.RuleShorterTimeout, known.TimeoutSettings)
 	add(results.RuleRetention, known.RetentionSettings)
 	return r
-}
-
-func (v *Variant) hasSetting(name string) bool {
-	return slices.ContainsFunc(v.declarations(nil), func(s setting.Setting) bool { return s.Name == name })
 }
 
 // ConcerningRule returns those of some changes of the first variant that concern the settings of a rule, other than its

@@ -95,6 +95,8 @@ func withTargets(field setting.Setting, targets *driver.Registry) setting.Settin
 type ownSettings struct {
 	// byTarget has a pointer to a struct of the type of Driver.Settings for each target that has one.
 	byTarget map[string]any
+	// targets has the keys of byTarget in alphabetical order.
+	targets []string
 	// rejections records the values that only some of the targets with a setting have accepted.
 	rejections []rejection
 }
@@ -113,18 +115,18 @@ func defaultOwnSettings(targets *driver.Registry) ownSettings {
 			own.byTarget[d.Name] = copyOf(d.Settings) // a caller of Lookup may set a field
 		}
 	}
+	own.targets = slices.Sorted(maps.Keys(own.byTarget))
 	return own
 }
 
 // targetsWith returns the sorted names of the targets that declare a setting.
 func (o *ownSettings) targetsWith(key string) []string {
 	var names []string
-	for name, config := range o.byTarget {
-		if _, ok := setting.Lookup(config, key); ok {
+	for _, name := range o.targets {
+		if _, ok := setting.Lookup(o.byTarget[name], key); ok {
 			names = append(names, name)
 		}
 	}
-	slices.Sort(names)
 	return names
 }
 
