@@ -27,7 +27,7 @@ func (a *Analyzer) Curves() []answer.Curve {
 			first := remaining[0]
 			isAligned := func(v *results.Variant) bool { return a.differOnlyIn(axis, v, first) }
 			aligned := xslices.Filter(remaining, isAligned)
-			remaining = slices.DeleteFunc(remaining, isAligned)
+			remaining = xslices.Without(remaining, aligned...)
 			if points := orderedPoints(axis, aligned); points != nil {
 				lines = append(lines, points)
 			}

@@ -1,8 +1,6 @@
 package report
 
 import (
-	"slices"
-
 	"raftlab/bench/internal/analysis/answer"
 )
 
@@ -14,14 +12,4 @@ func (r *Report) CurveOf(result *answer.Result) *answer.Curve {
 		}
 	}
 	return nil
-}
-
-// IsSideCurve reports whether a curve runs over a condition, such as the load, in a run that
-// compares something else. The page collapses such a curve.
-func IsSideCurve(r *Report, c *answer.Curve) bool {
-	isUncovered := func(result answer.Result) bool {
-		covers := func(other answer.Curve) bool { return other.Covers(result.Variants()) }
-		return !slices.ContainsFunc(r.Summary.Curves, covers)
-	}
-	return !c.IsTuned && slices.ContainsFunc(r.Answer.Results, isUncovered)
 }

@@ -65,14 +65,14 @@ func (r *Run) keyBeside(v, baseline *Variant) param.Key {
 	for _, axis := range r.Experiment.Axes {
 		value := v.Params[axis]
 		_, isCondition := g.Conditions[axis]
-		hasOtherValue := func(other *Variant) bool { return other.Params[axis] != value }
+		hasOtherValue := func(id string) bool { return r.Variant(id).Params[axis] != value }
 		switch {
 		case axis == param.Target.Name && r.ComparesStores():
 			key = slices.Insert(key, 0, param.Field{Value: v.Target()}) // a store goes by its name
 		case axis == g.Goal.Axis:
 			key = append(key, v.Field(axis))
 		case isCondition, baseline.Params[axis] == value:
-		case slices.ContainsFunc(r.VariantsOf(g), hasOtherValue):
+		case slices.ContainsFunc(g.Variants, hasOtherValue):
 			key = append(key, v.Key(axis)...)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/results/param"
+	"raftlab/internal/xslices"
 )
 
 // IsSimulated reports whether the variant's trials ran in virtual time.
@@ -29,9 +30,8 @@ func (v *Variant) HasFreeCPU() bool { return v.IsSimulated() && slices.Max(v.Cor
 
 // Simulation says which kinds of time and CPU some variants have.
 type Simulation struct {
-	hasReal, hasSimulated bool
-	hasFreeNode           bool
-	hasCPUTime            bool // in real time, or on a node with cores
+	hasReal   bool
+	simulated []*Variant // only Note needs their cores, which are slow to look up
 }
 
 // SimulationOf describes the measured variants of some runs.
@@ -47,17 +47,18 @@ func SimulationOf(runs ...*Run) *Simulation {
 
 // Add includes a variant.
 func (s *Simulation) Add(v *Variant) {
-	s.hasReal = s.hasReal || !v.IsSimulated()
-	s.hasSimulated = s.hasSimulated || v.IsSimulated()
-	s.hasFreeNode = s.hasFreeNode || slices.Contains(v.Cores(), 0)
-	s.hasCPUTime = s.hasCPUTime || !v.HasFreeCPU()
+	if v.IsSimulated() {
+		s.simulated = append(s.simulated, v)
+	} else {
+		s.hasReal = true
+	}
 }
 
 // IsTotal reports whether there are only simulated variants.
-func (s *Simulation) IsTotal() bool { return s.hasSimulated && !s.hasReal }
+func (s *Simulation) IsTotal() bool { return len(s.simulated) > 0 && !s.hasReal }
 
 // IsPartial reports whether there are variants in both real and virtual time.
-func (s *Simulation) IsPartial() bool { return s.hasSimulated && s.hasReal }
+func (s *Simulation) IsPartial() bool { return len(s.simulated) > 0 && s.hasReal }
 
 // Label returns "simulated", "partly simulated" or "".
 func (s *Simulation) Label() string {
@@ -72,10 +73,11 @@ func (s *Simulation) Label() string {
 
 // Note is what the heading of a report and every file say: the label, and whether computing is free.
 func (s *Simulation) Note() string {
+	hasFreeNode := func(v *Variant) bool { return slices.Contains(v.Cores(), 0) }
 	switch {
-	case !s.hasFreeNode:
+	case !slices.ContainsFunc(s.simulated, hasFreeNode):
 		return s.Label()
-	case s.hasCPUTime:
+	case s.hasReal, !xslices.All(s.simulated, (*Variant).HasFreeCPU):
 		return s.Label() + ": computing takes no time with cores=0"
 	}
 	return s.Label() + ": computing takes no time"

@@ -18,7 +18,7 @@ type Answer struct {
 // ResultOf returns the result that has the variant with the given ID, or an empty one if there is none.
 func (a *Answer) ResultOf(id string) *Result {
 	for i := range a.Results {
-		if r := &a.Results[i]; slices.Contains(r.Variants(), id) {
+		if r := &a.Results[i]; r.indexOf(id) >= 0 {
 			return r
 		}
 	}

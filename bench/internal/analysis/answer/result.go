@@ -76,10 +76,19 @@ func (r *Result) Variants() []string { return VariantsOf(r.Rows) }
 
 // Row returns the row of the variant with the given ID, or an empty one if there is none.
 func (r *Result) Row(id string) *Row {
-	if i := slices.IndexFunc(r.Rows, func(row Row) bool { return row.Variant == id }); i >= 0 {
+	if i := r.indexOf(id); i >= 0 {
 		return &r.Rows[i]
 	}
 	return &Row{Variant: id}
+}
+
+func (r *Result) indexOf(id string) int {
+	for i := range r.Rows { // slices.IndexFunc would copy each of them
+		if r.Rows[i].Variant == id {
+			return i
+		}
+	}
+	return -1
 }
 
 // With returns the rows that have some advice, in a new slice. Of those to use, Best comes first. Those to

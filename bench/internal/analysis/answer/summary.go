@@ -2,7 +2,6 @@ package answer
 
 import (
 	"cmp"
-	"slices"
 
 	"raftlab/bench/internal/analysis/answer/stage"
 	"raftlab/bench/internal/results"
@@ -34,11 +33,12 @@ type Summary struct {
 
 // Variant returns the summary of the variant with the given ID, or an empty one if there is none.
 func (s *Summary) Variant(id string) *VariantSummary {
-	i := slices.IndexFunc(s.Variants, func(v VariantSummary) bool { return v.Variant.ID == id })
-	if i < 0 {
-		return &VariantSummary{Variant: results.Variant{ID: id}}
+	for i := range s.Variants { // slices.IndexFunc would copy each of them
+		if s.Variants[i].Variant.ID == id {
+			return &s.Variants[i]
+		}
 	}
-	return &s.Variants[i]
+	return &VariantSummary{Variant: results.Variant{ID: id}}
 }
 
 // VariantsOn returns the variants on one of the summary's Curves, in the order of its points.

@@ -101,9 +101,11 @@ func (j *judge) markFailures(r *answer.Result) {
 	for i := range r.Rows {
 		v := j.Samples(r.Rows[i].Variant)
 		problem := v.FindProblem(r.Metric, cmp.Or(j.Samples(r.Baseline), v))
+		// Most variants would even pass beside one without any errors, and need not be compared with all others.
+		mayFail := v.FindProblem(r.Metric, &analysis.Samples{}) != nil
 		for _, other := range j.working {
 			isAlternative := j.group.Goal.Purpose == results.PurposeChoose && other.Variant.IsAdvisable()
-			if problem == nil && isAlternative && !j.hidesCost(v, other) {
+			if problem == nil && mayFail && isAlternative && !j.hidesCost(v, other) {
 				problem = v.FindProblem(r.Metric, other)
 			}
 		}

@@ -74,9 +74,17 @@ func familyLines(r *report.Report, family []int) (lines []curveLine, variants []
 // curveFamilies groups the indexes of the curves that can share their charts: those with the same setting
 // and metrics, as long as each can have a style of its own.
 func curveFamilies(r *report.Report, collapsed bool) [][]int {
+	isUncovered := func(result answer.Result) bool {
+		ids := result.Variants()
+		return !slices.ContainsFunc(r.Summary.Curves, func(c answer.Curve) bool { return c.Covers(ids) })
+	}
+	comparesOffCurves := slices.ContainsFunc(r.Answer.Results, isUncovered)
+
 	var families [][]int
 	for i, c := range r.Summary.Curves {
-		if isCollapsed(r, &c) != collapsed {
+		// Such a curve runs over a condition, such as the load, in a run that compares something else.
+		isSideCurve := !c.IsTuned && comparesOffCurves
+		if isCollapsed := isSideCurve || isRepeated(r, &c); isCollapsed != collapsed {
 			continue
 		}
 		j := slices.IndexFunc(families, func(family []int) bool {
@@ -92,9 +100,9 @@ func curveFamilies(r *report.Report, collapsed bool) [][]int {
 	return families
 }
 
-// isCollapsed reports whether a curve is a side curve, or only repeats the points of the load chart or of
-// the curves along which variants are compared.
-func isCollapsed(r *report.Report, c *answer.Curve) bool {
+// isRepeated reports whether a curve only repeats the points of the load chart or of the curves along which
+// variants are compared.
+func isRepeated(r *report.Report, c *answer.Curve) bool {
 	compares := func(c *answer.Curve) bool {
 		covers := func(result answer.Result) bool { return c.Covers(result.Variants()) }
 		return c.IsTuned || slices.ContainsFunc(r.Answer.Results, covers)
@@ -105,7 +113,7 @@ func isCollapsed(r *report.Report, c *answer.Curve) bool {
 		})
 	}
 	isInLoadChart := r.Findings.Chart != nil && c.Setting == r.Run.Design.SweepAxis()
-	return report.IsSideCurve(r, c) || isInLoadChart || !compares(c) && !slices.ContainsFunc(c.Points, isNew)
+	return isInLoadChart || !compares(c) && !slices.ContainsFunc(c.Points, isNew)
 }
 
 // curveCharts shows the charts of a curve's most important metrics, and the others on demand.

@@ -28,7 +28,10 @@ func leadingCharts(r *report.Report) []*chart.Chart {
 //
 // It omits a chart that is nil, or that has a single bar and so compares nothing.
 func Figures(run *results.Run, charts []*chart.Chart) doc.Charts {
-	simulation := results.SimulationOf(run)
+	return figuresOf(results.SimulationOf(run), charts)
+}
+
+func figuresOf(simulation *results.Simulation, charts []*chart.Chart) doc.Charts {
 	var list doc.Charts
 	for _, c := range charts {
 		if c == nil || len(c.Bars)+len(c.Bins) == 1 {

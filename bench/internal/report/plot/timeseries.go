@@ -44,9 +44,10 @@ func TimeSeries(r *report.Report) map[string]doc.Charts {
 		chart.ShareAxes(charts)
 	}
 
+	simulation := results.SimulationOf(r.Run)
 	figures := map[string]doc.Charts{}
 	for id, charts := range byVariant {
-		figures[id] = Figures(r.Run, charts)
+		figures[id] = figuresOf(simulation, charts)
 	}
 	return figures
 }
