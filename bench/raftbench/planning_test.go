@@ -67,28 +67,42 @@ func TestInterruptEndsPlanning(t *testing.T) {
 	}
 }
 
+// shapesOf returns the flags of runs that arrange n variants in different ways.
+func shapesOf(n int) []struct{ name, flags string } {
+	return []struct{ name, flags string }{
+		{name: "sweep", flags: "--clients " + sequence(10) + " --value-size " + sequence(n/10)},
+		{name: "one-group", flags: "--batch-count " + sequence(n)},
+		{name: "many-groups", flags: "--batching greedy,none --value-size " + sequence(n/2)},
+		{name: "rate-curves", flags: "--rate 100,200 --batch-count " + sequence(n/2)},
+		{name: "gate", flags: "--max-regression 5% --batching greedy,none --clients " + sequence(n/2)},
+		{name: "skipped", flags: "--max-message-size 1MiB --chunk-size 64KiB,2MiB --batch-count " + sequence(n/2)},
+	}
+}
+
+// planner returns a function that prepares a simulated run with some flags.
+func planner(b *testing.B, flags string) func() *preparedRun {
+	b.Helper()
+	f := &runFlags{targets: experiment.NewRegistry()}
+	cmd := f.command()
+	cmd.SetContext(b.Context())
+	require.NoError(b, cmd.ParseFlags(strings.Fields("--topology simulated "+flags)))
+	return func() *preparedRun {
+		x, err := f.expandUntilCanceled(cmd, "")
+		require.NoError(b, err)
+		p, err := f.prepare(cmd, x)
+		require.NoError(b, err)
+		return p
+	}
+}
+
 // BenchmarkPlanning measures what precedes the first trial. Its time per variant should not depend on their number.
 func BenchmarkPlanning(b *testing.B) {
 	for _, n := range []int{200, 2000} {
-		for _, shape := range []struct{ name, flags string }{
-			{name: "sweep", flags: "--clients " + sequence(20) + " --value-size " + sequence(n/20)},
-			{name: "one-group", flags: "--batch-count " + sequence(n)},
-			{name: "many-groups", flags: "--batching greedy,none --value-size " + sequence(n/2)},
-			{name: "rate-curves", flags: "--rate 100,200 --batch-count " + sequence(n/2)},
-			{name: "gate", flags: "--max-regression 5% --batching greedy,none --clients " + sequence(n/2)},
-			{name: "skipped", flags: "--max-message-size 1MiB --chunk-size 64KiB,2MiB --batch-count " + sequence(n/2)},
-		} {
+		for _, shape := range shapesOf(n) {
 			b.Run(fmt.Sprintf("shape=%s/variants=%d", shape.name, n), func(b *testing.B) {
-				f := &runFlags{targets: experiment.NewRegistry()}
-				cmd := f.command()
-				cmd.SetContext(b.Context())
-				require.NoError(b, cmd.ParseFlags(strings.Fields("--topology simulated "+shape.flags)))
+				plan := planner(b, shape.flags)
 				for b.Loop() {
-					x, err := f.expandUntilCanceled(cmd, "")
-					require.NoError(b, err)
-					p, err := f.prepare(cmd, x)
-					require.NoError(b, err)
-					require.NotZero(b, p.runner.Plan().Trials())
+					require.NotZero(b, plan().runner.Plan().Trials())
 				}
 				b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*n), "ns/variant")
 			})
