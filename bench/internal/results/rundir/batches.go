@@ -67,11 +67,11 @@ func appendToFile(path string, data []byte) error {
 
 // addBatches adds the content of BatchesFile to a run.
 func addBatches(run *results.Run, data []byte) error {
-	lines := slices.Collect(bytes.Lines(data))
-	for i, line := range lines {
+	for i, line := range slices.Collect(bytes.Lines(data)) {
 		var b batch
 		switch err := json.Unmarshal(line, &b); {
-		case err != nil && i == len(lines)-1: // the run is writing it, or was killed while it did
+		case len(bytes.TrimSpace(line)) == 0:
+		case err != nil && !bytes.HasSuffix(line, []byte("\n")): // the run is writing it, or was killed while it did
 		case err != nil:
 			return fmt.Errorf("line %d is corrupt: %w", i+1, err)
 		case b.Position > len(run.Trials):

@@ -98,6 +98,7 @@ func TestReadRejectsInvalidBatches(t *testing.T) {
 	renamed := bytes.ReplaceAll(data, []byte("v02"), []byte("v03"))
 	for want, content := range map[string][]byte{
 		"batches.jsonl: line 1 is corrupt":                                  data[1:],
+		"batches.jsonl: line 4 is corrupt":                                  append(slices.Clone(data), "\n{\n"...),
 		"batches.jsonl: line 1 begins with trial 3, but trial 1 is missing": second,
 		`trial 4 refers to unknown variant "v03"`:                           renamed,
 	} {
