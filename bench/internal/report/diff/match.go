@@ -111,14 +111,29 @@ func isCondition(name string) bool {
 	return param.IsWorkload(name) && name != param.Keys.Name || name == param.Events.Name
 }
 
+// unequalKeys returns the sorted keys of two maps, except those to which both give the same nonempty value.
+func unequalKeys(a, b map[string]string) []string {
+	var keys []string
+	for key, value := range a {
+		if value == "" || value != b[key] {
+			keys = append(keys, key)
+		}
+	}
+	for key := range b {
+		if _, isInA := a[key]; !isInA {
+			keys = append(keys, key)
+		}
+	}
+	slices.Sort(keys)
+	return keys
+}
+
 // newPair finds out how two variants differ, and whether they can be compared all the same.
 func newPair(a, b variant, sameExperiment bool) pair {
 	p := pair{variants: [2]variant{a, b}}
 	axes := p.axes()
 	sameName := sameExperiment && maps.Equal(a.Variant.Params, b.Variant.Params)
-	names := slices.AppendSeq(slices.Collect(maps.Keys(a.Variant.Config)), maps.Keys(b.Variant.Config))
-	slices.Sort(names)
-	for _, name := range slices.Compact(names) {
+	for _, name := range unequalKeys(a.Variant.Config, b.Variant.Config) {
 		inA, inB := a.keyFor(name, b), b.keyFor(name, a)
 		isSame := setting.InBytes(a.field(inA).Value) == setting.InBytes(b.field(inB).Value)
 		if !a.hasRecorded(inA) || !b.hasRecorded(inB) || isSame {
