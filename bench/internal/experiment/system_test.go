@@ -225,3 +225,15 @@ func TestAllConfigurationsOfStoresShareOneBaseline(t *testing.T) {
 		assert.False(t, v.Baseline, v.Name)
 	}
 }
+
+// Resetting raftkv's unused setting also assigns the one that has its name as an alias.
+func TestAliasOfAnotherStoreKeepsNoVariantsApart(t *testing.T) {
+	type settings struct {
+		Window int `setting:"window" aliases:"inflight-messages" usage:"appends in flight"`
+	}
+	other := target.System{Name: "other", Start: stubStart, Connect: stubConnect, Settings: &settings{Window: 4}}
+	registerSystems(t, other)
+	m, err := expandLines("include: [{nodes: 1, inflight-messages: 1}, {nodes: 1}, {nodes: 3, inflight-messages: 1}]")
+	require.NoError(t, err)
+	assert.Len(t, m.Measured(), 2)
+}
