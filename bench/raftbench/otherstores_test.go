@@ -21,7 +21,7 @@ func TestCommandsWithAnotherStore(t *testing.T) {
 		{args: "show store --fields", want: `^fsync .* sync each write \(affects a guarantee\)\n$`},
 		{
 			args: "list --set target=store",
-			want: `(?s)^Load:\n  concurrency +\d.*do not apply:.*\n  tls +it does not support tls=on\n`,
+			want: `(?s)^Load:\n  concurrency +How .*do not apply:.*\n  tls +it does not support tls=on\n`,
 		},
 		{args: "show other --fields", code: exitUsage, want: `"other" is not another store of this program`},
 		{args: "run store", code: exitUsage, want: "measure it with --set target=store"},
