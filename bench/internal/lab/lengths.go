@@ -35,10 +35,11 @@ func (p *Planner) planLoad(s *variant.Spec, kind string, window time.Duration, p
 		allowed := measure.DurationRange
 		if policy == BriefLengths {
 			allowed.Min = 0
+			plan.Warmup = plan.WarmupRange.Clamp(min(plan.Warmup, window))
 		}
 		plan.DurationRange = allowed.Narrow(minWindow, load.MaxCountedWindow)
 		setsInterval := !plan.DurationRange.IsFixed() && !p.experiment.FixesInterval()
-		plan.Counting = &load.Counting{SetsInterval: setsInterval}
+		plan.Counting = &load.Counting{SetsInterval: setsInterval, HasChosenWindow: measure.DurationRange.IsFixed()}
 	case plan.Rate == 0: // an open loop counts its operations however late they complete
 		plan.DurationRange = measure.DurationRange.Narrow(window, maxExtendedWindow)
 	}

@@ -154,6 +154,25 @@ func TestOnlyABriefSimulationEndsBeforeAGivenWindow(t *testing.T) {
 	}
 	assert.Equal(t, load.LengthRange{Min: 10 * time.Second, Max: 10 * time.Second}, windows(OwnLengths))
 	assert.Equal(t, load.LengthRange{Min: minTrendWindow, Max: 10 * time.Second}, windows(BriefLengths))
+	assert.True(t, newTestTrial(p, 0, 1).loadPlan().Counting.HasChosenWindow)
+}
+
+func TestBriefSimulationPlansABriefWarmup(t *testing.T) {
+	const window = 100 * time.Millisecond
+	for _, tt := range []struct {
+		source string
+		policy LengthPolicy
+		want   time.Duration
+	}{
+		{source: "fixed: {topology: simulated}", policy: BriefLengths, want: window},
+		{source: "fixed: {topology: simulated}", policy: OwnLengths, want: 5 * window},
+		{source: "fixed: {topology: simulated, rate: 10}", policy: BriefLengths, want: 5 * window},
+		{source: "fixed: {topology: simulated}\nmeasure: {warmup: 1s}", policy: BriefLengths, want: time.Second},
+	} {
+		p := newTestPlanner(t, tt.source)
+		plan := p.planLoad(p.matrix.Variants[0].Spec(), results.TrialMeasured, window, tt.policy)
+		assert.Equal(t, tt.want, plan.Warmup, "%+v", tt)
+	}
 }
 
 func TestSimulationKeepsItsMinimumLengths(t *testing.T) {

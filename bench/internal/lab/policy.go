@@ -32,7 +32,8 @@ const (
 	// EqualLengths gives a baseline and its variants the same warm-up and window in each repetition:
 	// those that the first of them needs.
 	EqualLengths
-	// BriefLengths is like OwnLengths, but a simulation may end its window before a length that the user chose.
+	// BriefLengths is like OwnLengths, but a simulation may end its window before a length that the user chose,
+	// and plans no longer a warm-up than its window.
 	BriefLengths
 )
 

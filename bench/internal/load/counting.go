@@ -55,6 +55,9 @@ type Counting struct {
 	// EndsAtP99 lets the window end once it has enough operations for the p99 of each [Class], which can be
 	// too few for the p99.9.
 	EndsAtP99 bool
+	// HasChosenWindow reports that the user chose the maximum of Plan.DurationRange. Like a fixed window, one of
+	// that length has no [Shortfall].
+	HasChosenWindow bool
 	// RareEvents returns the target's rare events so far, in a new slice that always has the same order.
 	RareEvents func() []RareEvent
 	// IsUnsettled keeps the window from ending before its planned length, for as long as it returns true.
@@ -241,7 +244,7 @@ func (p phase) shortfall(t *tally) *Shortfall {
 		return nil
 	case t.settling == speedingUp: // the latest can only be the first of two that agree
 		return &Shortfall{InWarmup: true, Name: "intervals in a steady state", Count: 1, Needed: 2}
-	case p.plan.Counting == nil:
+	case p.plan.Counting == nil, p.plan.Counting.HasChosenWindow && !p.isWarmup():
 		return nil
 	}
 	for _, g := range p.goals(t) {

@@ -143,6 +143,10 @@ func TestShortfallSaysWhatWasMissing(t *testing.T) {
 	assert.Equal(t, MaxCountedWindow, r.Window())
 	assert.Equal(t, &Shortfall{Name: "snapshots", Count: 1, Needed: 3}, r.Shortfall)
 
+	c.Counting.RareEvents = rareEventsAt(70, 200)
+	c.Counting.HasChosenWindow = true
+	assert.Nil(t, runInFakeTime(t, c, fixedLatency(time.Second)).Shortfall)
+
 	c.Counting.RareEvents = rareEventsAt()
 	c.DurationRange = LengthRange{}
 	r = runInFakeTime(t, c, fixedLatency(time.Second))
