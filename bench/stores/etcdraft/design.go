@@ -26,6 +26,7 @@ func design(settings any) target.Design {
 			"grpc-window":       s.GRPCWindow.String(),
 		},
 		RetainedEntries: s.CatchUpEntries,
+		SnapshotEntries: s.SnapshotCount,
 		Recovery: target.Recovery{
 			ElectionTimeout:   s.electionTimeout(),
 			TimeoutSettings:   []string{"ElectionTick"},

@@ -31,7 +31,13 @@ func design(settings any) target.Design {
 		raftkv["chunking"] = "paced"
 		raftkv["chunk-size"] = s.ChunkSize.String()
 	}
-	return target.Design{Raftkv: raftkv, RetainedEntries: s.TrailingLogs, Recovery: recovery(s)}
+	return target.Design{
+		Raftkv:           raftkv,
+		RetainedEntries:  s.TrailingLogs,
+		SnapshotInterval: s.SnapshotInterval,
+		SnapshotEntries:  s.SnapshotThreshold,
+		Recovery:         recovery(s),
+	}
 }
 
 // recovery describes the library for the account of a fault.

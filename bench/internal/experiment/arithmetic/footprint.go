@@ -3,6 +3,7 @@ package arithmetic
 import (
 	"cmp"
 	"math"
+	"slices"
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/experiment/variant"
@@ -86,6 +87,15 @@ func SnapshotShare(s *variant.Spec, cfg *node.Config) float64 {
 	keys := finalKeys(s)
 	snapshot := s.Load.DataSize(keys) + setting.Size(keys)*s.Load.KeySize
 	return float64(snapshot) / float64(snapshot+max(cfg.SnapshotThresholdSize, snapshot))
+}
+
+// MayWaitForSnapshot reports whether the snapshots that nodes save can hold up a trial with so many writes.
+// raftkv saves them in the background, where they compete only for the bandwidth of the disk.
+func MayWaitForSnapshot(s *variant.Spec, writes float64) bool {
+	if s.Driver.Supports.Hosted {
+		return s.Design == nil || s.Design.SnapshotInterval <= s.LoadTime && float64(s.Design.SnapshotEntries) <= writes
+	}
+	return slices.ContainsFunc(s.NodeConfigs(), func(cfg node.Config) bool { return cfg.DiskBandwidth > 0 })
 }
 
 // nodeMemory estimates the memory that a raftkv node needs for the process itself, its data, a log
