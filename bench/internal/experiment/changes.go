@@ -332,6 +332,7 @@ func (v *Variant) mayExercise(s setting.Setting, fields Fields, counters map[str
 		return v.settings.isOn(s.Name) || v.spec.Load.Compressibility > 0
 	case evidence.SizeSetting != "" && len(counters) > 0:
 		limit, _ := setting.ParseSize(cmp.Or(fields.Map()[evidence.SizeSetting], v.settings.Get(evidence.SizeSetting)))
+		limit = cmp.Or(limit, v.spec.Node.ChunkSize) // the chunk-size of a library is 0 until its transport derives it
 		return arithmetic.LargestValue(&v.spec.Load) >= limit
 	}
 	return true
@@ -357,6 +358,29 @@ func (m *Matrix) WithChanges(changes []Change) (derived *Matrix, ids []string) {
 	q.Kind = results.RunExplanation
 	derived.setDesign(q)
 	return derived, ids
+}
+
+// WithKeys returns a matrix that has only the first variant of m, with another number of keys unless that is 0.
+func (m *Matrix) WithKeys(keys int) *Matrix {
+	return m.withBaseline(func(s *Settings) { s.Load.Keys = cmp.Or(keys, s.Load.Keys) })
+}
+
+// WithFreeCPU returns a matrix that has only the first variant of m, with cores=0 unless that is infeasible.
+func (m *Matrix) WithFreeCPU() *Matrix {
+	return m.withBaseline(func(s *Settings) { s.Cluster.Cores = 0 })
+}
+
+func (m *Matrix) withBaseline(edit func(*Settings)) *Matrix {
+	base := m.Variants[0].requested
+	edit(&base.settings)
+	base.spec = base.settings.Spec()
+	if m.infeasibleReason(&base) != "" {
+		base = m.Variants[0].requested
+	}
+	edited := *m
+	edited.Variants = []Variant{{requested: base}}
+	derived, _ := edited.WithChanges(nil)
+	return derived
 }
 
 // SpecAfter returns the first variant as a change would make it, without its Preload. ok is false if
