@@ -27,6 +27,7 @@ import (
 const explainUsage = "print at once what limits the load by arithmetic, for a store of any size, and then " +
 	"find what would help the load by trying it. Each limit, strategy or piece of emulated hardware that " +
 	"could help gets one brief trial, and at most two changes are then confirmed. " +
+	"The trials may use fewer keys and a shorter window than you give, and the report then says so. " +
 	"If you interrupt it, it reports what is known so far. It implies --topology simulated"
 
 // explain is [preparedRun.measure] for --explain. It prints the arithmetic, screens changes, and compares the best.

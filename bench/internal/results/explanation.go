@@ -28,6 +28,12 @@ type Explanation struct {
 	Unconfirmed []map[string]string `json:"unconfirmed,omitempty"`
 	// IsCPUBound reports that the simulated CPU limits the baseline.
 	IsCPUBound bool `json:"cpu_bound,omitempty"`
+
+	// ScreeningKeys is the number of keys in the screening, or 0 if it had all of the load's. The variants of the run
+	// have either number.
+	ScreeningKeys int `json:"screening_keys,omitempty"`
+	// GivenWindowS is the window in seconds that the user chose, if the trials of the run were allowed to end sooner.
+	GivenWindowS float64 `json:"given_window_s,omitempty"`
 }
 
 // HasTried reports whether the screening has changed the named setting. e may be nil.

@@ -376,7 +376,26 @@ func arrangeChanges(r *report.Report, result *answer.Result, t *report.Table) {
 	slices.SortStableFunc(t.Rows, func(a, b report.Row) int {
 		return cmp.Or(cmp.Compare(kindOf(a), kindOf(b)), cmp.Compare(speedup(b), speedup(a)))
 	})
-	t.VerdictHeading, t.Notes = "", describeOtherAttempts(r, result)
+	t.VerdictHeading, t.Notes = "", append(describeOtherAttempts(r, result), describeShortcuts(r)...)
+}
+
+// describeShortcuts says where the trials have done less than the user asked for.
+func describeShortcuts(r *report.Report) []string {
+	var notes []string
+	e := r.Run.Experiment.Explanation
+	if keys := e.ScreeningKeys; keys > 0 {
+		store := "a small store of " + humanize.Integer(uint64(keys)) + " keys"
+		if param.Keys.Of(r.Run.Variants[0].Config) == keys {
+			notes = append(notes, "The trials used "+store+", so they do not show what a snapshot of yours costs.")
+		} else {
+			notes = append(notes, "The screening used "+store+", and the confirmation all keys.")
+		}
+	}
+	if slices.ContainsFunc(r.Run.Trials, func(t results.Trial) bool { return t.WindowS < e.GivenWindowS }) {
+		notes = append(notes, fmt.Sprintf("The verdict needed only %s, and not the %s of --duration.",
+			r.Conditions().Trials, humanize.Seconds(e.GivenWindowS)))
+	}
+	return notes
 }
 
 // describeOtherAttempts accounts for the changes that looked promising, but have no row.

@@ -78,6 +78,9 @@ func singleTrialsTable(r *report.Report, maxRows int) doc.Table {
 	if rest := len(all) - len(t.Rows); rest > 0 {
 		t.Notes[0] += " The HTML report has " + humanize.Plural(rest, "more change") + "."
 	}
+	if len(r.Run.Variants) == 1 { // otherwise the table of the confirmation says it
+		t.Notes = append(t.Notes, describeShortcuts(r)...)
+	}
 	t.DropEmptyColumns()
 	return t
 }

@@ -1,7 +1,8 @@
 // Package explain is the study that finds what would help a load by trying it. [Screen] gives one
 // brief trial to each change that has headroom, which means that the formulas of package arithmetic
 // do not rule out a gain. The two most promising changes are then compared in new trials, so that
-// noise in the screening cannot pass for a gain.
+// noise in the screening cannot pass for a gain. Both do without what cannot affect their result;
+// see simplify.go.
 package explain
 
 import (
@@ -18,10 +19,20 @@ import (
 const Question = "What would help this load?"
 
 // Study compares the promising changes with the load as the user gave it.
-type Study struct{ compare.Study }
+type Study struct {
+	compare.Study
+
+	isBrief bool // trials like those of the screening suffice for the verdict
+}
 
 // Schedule implements [study.Study].
-func (Study) Schedule(runner *study.Runner) study.Schedule { return newRepetitions(runner) }
+func (s Study) Schedule(runner *study.Runner) study.Schedule {
+	r := newRepetitions(runner)
+	if s.isBrief {
+		shorten(r)
+	}
+	return r
+}
 
 func newRepetitions(runner *study.Runner) *study.Repetitions {
 	r := study.NewRepetitions(runner)

@@ -40,6 +40,7 @@ type system struct {
 	remedies       string             // if set, the load stalls unless it has one of these settings
 	limit          results.LimitKind  // if set, the load fails for this reason instead
 	metric         string             // if set, the user has chosen it; needs flags
+	cpuBusy        float64            // if set, the utilization of the leader's CPU, with an operation always in flight
 	isOverloaded   bool
 }
 
@@ -58,6 +59,10 @@ func (s system) complete(j lab.Job, t *results.Trial) {
 		t.Counters[results.CounterElections] = 1
 	}
 	t.Overloaded = s.isOverloaded
+	if s.cpuBusy > 0 {
+		t.Utilization = results.Utilizations{{Resource: results.Resource{Kind: results.ResourceNodeCPU}, Busy: s.cpuBusy}}
+		t.Response = map[string]results.Latency{results.AllOperations: {Count: t.Operations, P50Ns: 1e7}}
+	}
 	for settings, factor := range s.gains {
 		if !slices.ContainsFunc(strings.Fields(settings), func(s string) bool { return !has(j, s) }) {
 			t.OpsPerS *= factor

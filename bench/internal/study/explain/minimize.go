@@ -37,7 +37,7 @@ func (s *screening) minimize(ctx context.Context, best attempt) (attempt, error)
 			candidates = append(candidates, slices.Concat(before, []experiment.Change{step}, after))
 		}
 		for _, parts := range candidates {
-			if s.predictor.headroom(experiment.Combine(parts))*minSpeedup < best.speedup {
+			if !s.predictor.mayRival(experiment.Combine(parts), best.speedup) {
 				continue
 			}
 			smaller, err := s.tryParts(ctx, parts)
@@ -61,7 +61,7 @@ func (a attempt) isAsGoodAs(other attempt) bool {
 // tryParts makes one or more changes at once. It reuses the result of an earlier trial of the same values.
 func (s *screening) tryParts(ctx context.Context, parts []experiment.Change) (attempt, error) {
 	change := experiment.Combine(parts)
-	m, ids := s.load.Matrix.WithChanges([]experiment.Change{change})
+	m, ids := s.matrix.WithChanges([]experiment.Change{change})
 	if ids[0] == "" {
 		return attempt{Change: change, parts: parts}, nil
 	}

@@ -75,6 +75,11 @@ func (p *predictor) headroom(c experiment.Change) float64 {
 	return math.Inf(1)
 }
 
+// mayRival reports whether a change has the headroom to be as good as one with the given speedup.
+func (p *predictor) mayRival(c experiment.Change, speedup float64) bool {
+	return p.headroom(c)*minSpeedup >= speedup
+}
+
 // ceilingRatio returns the factor by which a change raises the lowest ceiling. It returns 1 if the
 // baseline has no ceiling, and otherwise 0 if the change is invalid.
 func (p *predictor) ceilingRatio(c experiment.Change) float64 {

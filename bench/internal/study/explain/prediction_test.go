@@ -32,6 +32,9 @@ const fullLink = "link-bandwidth=10MB/s link-delay=1ms value-size=10kB keys=10 "
 // Both the link and the clients, which wait for the disk, allow about 1,050 ops/s.
 const fullLinkAndDisk = "preset=saved/etcd disk-delay=20ms clients=42 link-bandwidth=1100kB/s value-size=1kB keys=10"
 
+// Batches of 64 writes allow 1,280 ops/s.
+const fullBatches = "preset=hashicorp-raft disk-delay=50ms clients=600 "
+
 func TestOnlyAFasterLinkHasHeadroomOnAFullOne(t *testing.T) {
 	s := system{flags: fullLink, reached: "chunk_size_reached log_retention_reached inflight_messages_reached"}
 	assert.Equal(t, []string{"link-bandwidth=20MB/s"}, s.screened(t))
@@ -101,6 +104,30 @@ func TestOnlyWhatCanHelpIsTried(t *testing.T) {
 		"a buffer that only saves CPU time": {
 			system: system{flags: "grpc-write-buffer=64KiB", reached: "full_write_buffers"},
 			tried:  "grpc-write-buffer=256KiB", untried: "grpc-write-buffer=16KiB",
+		},
+		"no chunks for the small values of a library": {
+			system: system{flags: "preset=etcd-raft value-size=4KiB", unreached: "chunk_size_reached"},
+			tried:  "AsyncStorageWrites=true", untried: "chunking=fragment",
+		},
+		"chunks for its large values": {
+			system: system{flags: "preset=etcd-raft value-size=2MiB disk-delay=100us", unreached: "chunk_size_reached"},
+			tried:  "chunking=fragment",
+		},
+		"nothing that cannot rival a clear gain": {
+			system: system{flags: fullBatches, gains: gains{"MaxAppendEntries=256": 2}},
+			tried:  "MaxAppendEntries=256, disk-delay=25ms", untried: "BatchApplyCh=true",
+		},
+		"the rest if the predicted gain may be noise": {
+			system: system{flags: fullBatches, gains: gains{"MaxAppendEntries=256": 1.45}}, tried: "BatchApplyCh=true",
+		},
+		"the rest if only hardware has a clear gain": {
+			system: system{flags: fullBatches, gains: gains{"disk-delay=25ms": 2}}, tried: "BatchApplyCh=true",
+		},
+		"a rival of a clear gain": {
+			system: system{
+				flags: "preset=hashicorp-raft disk-delay=32ms clients=600", gains: gains{"MaxAppendEntries=256": 2},
+			},
+			tried: "BatchApplyCh=true",
 		},
 		"a single client": {system: system{flags: "storage=wal disk-delay=500us clients=1"}, tried: "clients=4"},
 
@@ -192,13 +219,14 @@ func TestScreeningHasABriefWindow(t *testing.T) {
 			assert.Equal(t, want, b.Window, flags)
 			assert.Equal(t, lab.BriefLengths, b.Policy.Lengths, "the lab may end it sooner")
 		}
-		assert.Equal(t, time.Minute, comparison.Plan().Batches[0].Window, flags)
+		assert.Equal(t, want, comparison.Plan().Batches[0].Window, flags)
 	}
 }
 
 func TestLoadAtItsCeilingNeedsNoControl(t *testing.T) {
 	for flags, want := range map[string]int{fullLink: 0, "link-bandwidth=15MB/s value-size=10kB": 1} {
-		r, _ := system{flags: flags, gains: map[string]float64{"link-bandwidth=20MB/s": 2, "batching=none": 2}}.explain(t)
+		r, _ := system{flags: flags, gains: map[string]float64{"link-bandwidth=20MB/s": 1.3, "batching=none": 1.3}}.
+			explain(t)
 		assert.Len(t, r.Run.Design.Controls(), want, flags)
 	}
 }

@@ -22,13 +22,20 @@ func (s *screening) announceLength(baseline time.Duration, candidates [][]experi
 	m, _ := s.load.Matrix.WithChanges(combineEach(candidates))
 	confirming := float64(s.load.Experiment.Measure.Repetitions * (1 + maxConfirmed))
 	if t := s.baseline; t.LoadS > 0 {
-		confirming *= 1 + (s.confirmingWindow()-t.WindowS)/t.LoadS
+		longer := s.confirmingWindow() - t.WindowS
+		if s.keys > 0 && t.OpsPerS > 0 {
+			longer += float64(s.confirmingKeys()-s.keys) / t.OpsPerS
+		}
+		confirming *= 1 + longer/t.LoadS
 	}
 	trials := float64(len(m.Measured())-1) + confirming
 	parallel := s.load.Planner.MaxSimulations(runtime.GOMAXPROCS(0))
 	rest := time.Duration(float64(baseline) * trials / float64(parallel))
 	if rest > maxUnannouncedLength {
 		minutes := humanize.Plural(int(math.Round(rest.Minutes())), "minute")
+		if s.isSteady() && s.load.Experiment.Measure.DurationRange.IsFixed() {
+			minutes += ", or less if the gains are clear"
+		}
 		s.notify("the rest will take roughly " + minutes + s.shorteningAdvice())
 	}
 }
@@ -47,12 +54,12 @@ func (s *screening) confirmingWindow() float64 {
 func (s *screening) shorteningAdvice() string {
 	const lower = "; to shorten it, lower "
 	t := s.baseline
-	spec := s.load.Matrix.Variants[0].Spec()
+	hasGivenKeys := s.load.Matrix.Variants[0].Spec().Preload.HasGivenKeys
 	warmup, window := t.LoadS-t.WindowS, s.confirmingWindow()
 	switch {
 	case t.Operations == 0:
 		return ""
-	case spec.Preload.HasGivenKeys && float64(spec.Load.Keys) > t.OpsPerS*(warmup+window): // each trial first writes them
+	case hasGivenKeys && float64(s.confirmingKeys()) > t.OpsPerS*(warmup+window): // each trial first writes them
 		return lower + "--keys"
 	case warmup > window:
 		return lower + "--warmup from " + humanize.Seconds(warmup)

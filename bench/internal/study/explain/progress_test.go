@@ -62,6 +62,9 @@ func TestLongRunIsAnnouncedAfterItsBaseline(t *testing.T) {
 		{flags: "keys=10 rate=100", takes: 3 * time.Minute, fixed: 9 * time.Second, want: advice + "--duration from 9 s$"},
 		{flags: "op=put", takes: 3 * time.Minute, want: advice + "--duration from 1 s$"}, // the user has not chosen the keys
 		{flags: "keys=100000", takes: 3 * time.Minute, want: advice + "--keys$"},
+		{flags: "keys=100000 cores=0 link-delay=1ms", takes: 3 * time.Minute, want: advice + "--duration from 1 s$"},
+		{flags: "keys=9000000", takes: time.Second, want: advice + "--keys$"}, // only the confirmation has them all
+		{flags: "keys=10", takes: time.Minute, fixed: 9 * time.Second, want: "minutes, or less if the gains are clear; "},
 		{flags: "workload=" + workload, takes: 3 * time.Minute, want: advice + "--keys$"},
 	} {
 		load := runnerFor(t, tt.flags)

@@ -18,6 +18,7 @@ import (
 // its screening. That is the result of a run that gets no further. A Record is not safe for concurrent use.
 type Record struct {
 	run        *results.Run // has the baseline, with its trial once the first round has ended
+	keys       int          // see results.Explanation.ScreeningKeys
 	arithmetic results.Arithmetic
 	baseline   results.SingleTrial
 	changes    []rankedTrial
@@ -46,7 +47,8 @@ func NewRecord(load *study.Runner) *Record {
 
 // Add takes the trials of a round that an [Executor] has carried out, even in part.
 func (r *Record) Add(round *results.Run) {
-	if len(r.run.Trials) == 0 || len(round.Violations()) > 0 { // no report may hide a violation
+	hasOtherStore := round.Experiment.Explanation.ScreeningKeys != r.keys
+	if len(r.run.Trials) == 0 || hasOtherStore || len(round.Violations()) > 0 { // no report may hide a violation
 		r.adopt(round)
 	}
 	analyzer := analysis.New(round)
@@ -84,6 +86,7 @@ func (r *Record) adopt(round *results.Run) {
 		run.Trials[i].Logs = nil
 	}
 	r.run = &run
+	r.keys = round.Experiment.Explanation.ScreeningKeys
 }
 
 // CopyTo adds what is known to the [results.Explanation] of a run, such as the comparison that [Screen] returns.
@@ -101,7 +104,7 @@ func (r *Record) CopyTo(run *results.Run) {
 // Unfinished returns a new run with what is known. reason is the error that has ended the screening, or nil if it
 // goes on.
 func (r *Record) Unfinished(reason error) *results.Run {
-	e := &results.Explanation{Tried: []string{}}
+	e := &results.Explanation{Tried: []string{}, ScreeningKeys: r.keys}
 	switch {
 	case reason == nil:
 		e.Unfinished = "it is still running, or it was killed"

@@ -29,17 +29,22 @@ func (rd round) Schedule(runner *study.Runner) study.Schedule {
 	r := newRepetitions(runner)
 	r.NoRecordings = true
 	r.Options.Repetitions = 1
-	r.Policy.Lengths = lab.BriefLengths
-	r.Policy.Ending = lab.BriefReadBack
-	if suitsBriefWindow(runner) {
-		r.Options.Duration = min(r.Options.Duration, briefWindow)
-		r.Policy.Samples = lab.SamplesForMean
-	}
+	shorten(r)
 	batches := xslices.Filter(r.Batches(1), func(b lab.Batch) bool { // a simulated batch has one job
 		return len(runner.Run.TrialsOf(b.Jobs[0].Variant.ID, results.TrialMeasured)) == 0
 	})
 	plan := study.Plan{Options: r.Options, Batches: batches}
 	return roundSchedule{runner: runner, plan: plan, afterTrial: rd.afterTrial, skip: rd.skip}
+}
+
+// shorten makes the trials of a schedule as brief as their load allows.
+func shorten(r *study.Repetitions) {
+	r.Policy.Lengths = lab.BriefLengths
+	r.Policy.Ending = lab.BriefReadBack
+	if suitsBriefWindow(r.Runner) {
+		r.Options.Duration = min(r.Options.Duration, briefWindow)
+		r.Policy.Samples = lab.SamplesForMean
+	}
 }
 
 // suitsBriefWindow reports whether a brief window can rank the changes of a load. It cannot if they

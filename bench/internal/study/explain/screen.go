@@ -45,12 +45,15 @@ type screening struct {
 	execute   Executor
 	notify    func(line string)
 	started   time.Time
-	baseline  *results.Trial    // nil before the first round
-	predictor predictor         // set together with baseline
-	cause     results.Cause     // likewise
-	tried     []attempt         // those that had a trial
-	skipped   []results.Skipped // those that ran out of memory
-	skipErr   error             // that of the last one
+	keys      int                // of the small store, or 0 if the rounds have all of the load's
+	matrix    *experiment.Matrix // has the load as the rounds run it; see simplify.go
+	reference *results.Trial     // of that load; nil until a round has measured it
+	baseline  *results.Trial     // nil before the first round
+	predictor predictor          // set together with baseline
+	cause     results.Cause      // likewise
+	tried     []attempt          // those that had a trial
+	skipped   []results.Skipped  // those that ran out of memory
+	skipErr   error              // that of the last one
 }
 
 // attempt is a change with the result of its trial. Its speedups are those of [analysis.Analyzer.Speedups],
@@ -71,6 +74,8 @@ func (a attempt) makesOnly(c experiment.Change) bool { return slices.Equal(a.Fie
 
 func (a attempt) hasGain() bool { return a.speedup >= minSpeedup }
 
+func (a attempt) hasClearGain() bool { return a.speedup > maxNoiseSpeedup }
+
 func (a attempt) isPromising() bool {
 	if a.Role == setting.RoleGuarantee && !a.needsGain { // a longer election timeout is not chosen for speed
 		return a.avoidsElections
@@ -85,7 +90,7 @@ func (a attempt) isPromising() bool {
 // notify receives a line about each change once it has been tried, and one before them if they will take long.
 func Screen(ctx context.Context, load *study.Runner, execute Executor, notify func(string)) (*study.Runner, error) {
 	s := &screening{load: load, execute: execute, notify: notify, started: time.Now()}
-	if err := s.measureBaseline(ctx); err != nil {
+	if err := s.measureBaseline(ctx, smallStore(load.Matrix.Variants[0].Spec())); err != nil {
 		return nil, err
 	}
 	attempts, err := s.tryAll(ctx)
@@ -148,7 +153,10 @@ func (s *screening) tryAll(ctx context.Context) ([]attempt, error) {
 	}
 
 	s.announceLength(time.Since(s.started), available)
-	attempts, err := s.try(ctx, available...)
+	if err := s.dropIdleCPU(ctx, combineEach(slices.Concat(available, missing))); err != nil {
+		return nil, err
+	}
+	attempts, err := s.tryBestFirst(ctx, available)
 	if err != nil {
 		return nil, err
 	}
@@ -171,6 +179,33 @@ func (s *screening) tryAll(ctx context.Context) ([]attempt, error) {
 
 	designs, err := s.try(ctx, missing...)
 	return append(attempts, designs...), err
+}
+
+// tryBestFirst begins with the candidates for which the arithmetic predicts a gain. If a setting among them clearly
+// helps, it leaves out those that have no headroom to rival it. The attempts are in the order of the candidates.
+func (s *screening) tryBestFirst(ctx context.Context, candidates [][]experiment.Change) ([]attempt, error) {
+	isLikely := func(parts []experiment.Change) bool { return s.predictor.predictsGain(experiment.Combine(parts)) }
+	attempts, err := s.try(ctx, xslices.Filter(candidates, isLikely)...)
+	if err != nil {
+		return nil, err
+	}
+	best := 0.0
+	for _, a := range attempts {
+		if a.Role == setting.RoleTuning && a.hasClearGain() {
+			best = max(best, a.speedup)
+		}
+	}
+	rivals, err := s.try(ctx, xslices.Filter(candidates, func(parts []experiment.Change) bool {
+		c := experiment.Combine(parts)
+		return !isLikely(parts) && (c.Role == setting.RoleGuarantee || s.predictor.mayRival(c, best))
+	})...)
+
+	attempts = append(attempts, rivals...)
+	changes := combineEach(candidates)
+	slices.SortStableFunc(attempts, func(a, b attempt) int {
+		return slices.IndexFunc(changes, a.makesOnly) - slices.IndexFunc(changes, b.makesOnly)
+	})
+	return attempts, err
 }
 
 // candidates returns the parts of each attempt that has headroom. An attempt is one of the changes,
@@ -199,12 +234,14 @@ func hasRemedy(attempts []attempt) bool {
 	})
 }
 
-// measureBaseline measures the load as the user gave it.
-func (s *screening) measureBaseline(ctx context.Context) error {
+// measureBaseline measures the load as the user gave it, but with the given number of keys unless that is 0.
+func (s *screening) measureBaseline(ctx context.Context, keys int) error {
 	e := s.load.Experiment
 	e.SkipAA = true
-	m, _ := s.load.Matrix.WithChanges(nil)
-	run, err := s.measure(ctx, m)
+	s.keys = keys
+	s.matrix = s.load.Matrix.WithKeys(keys)
+	s.reference = nil
+	run, err := s.measure(ctx, s.matrix)
 	if len(run.Trials) == 0 {
 		return err
 	}
@@ -220,13 +257,16 @@ func (s *screening) measureBaseline(ctx context.Context) error {
 	case t.Operations == 0 && t.Limit == nil:
 		return fmt.Errorf("%w: %s", errNothingMeasured, t.Problem)
 	}
+	if keys > 0 && !isUneventful(t) {
+		return s.measureBaseline(ctx, 0)
+	}
 	metric := run.Design.Groups[0].Goal.Metric
 	if t.Overloaded && e.Metric == results.MetricAuto && results.IsLatency(metric) { // it only grows with the window
 		metric = results.MetricThroughput
 		e.SetMetric(metric)
 	}
 	s.baseline = t
-	s.cause = m.Variants[0].CauseOf(t)
+	s.cause = s.matrix.Variants[0].CauseOf(t)
 	s.predictor = newPredictor(s.load.Matrix, t, metric)
 	return nil
 }
@@ -262,7 +302,7 @@ func (s *screening) try(ctx context.Context, candidates ...[]experiment.Change) 
 	if len(candidates) == 0 {
 		return nil, nil
 	}
-	m, ids := s.load.Matrix.WithChanges(combineEach(candidates))
+	m, ids := s.matrix.WithChanges(combineEach(candidates))
 	run, err := s.measure(ctx, m)
 	if err != nil {
 		return nil, err
@@ -310,12 +350,12 @@ func (s *screening) tryTogether(ctx context.Context, parts []experiment.Change, 
 	return []attempt{all}, nil
 }
 
-// measure executes a round, whose record begins with the trial of the baseline.
+// measure executes a round, whose record begins with the trial of the baseline. It measures that only once.
 func (s *screening) measure(ctx context.Context, m *experiment.Matrix) (*results.Run, error) {
 	run := s.newRun(m, &results.Explanation{})
 	run.Seed++ // the comparison must not repeat these trials
-	if s.baseline != nil {
-		run.Trials = append(run.Trials, *s.baseline)
+	if s.reference != nil {
+		run.Trials = append(run.Trials, *s.reference)
 	}
 	announce := func(v *results.Variant) {
 		if !v.Baseline {
@@ -327,7 +367,11 @@ func (s *screening) measure(ctx context.Context, m *experiment.Matrix) (*results
 		s.skipped = append(s.skipped, results.Skipped{Params: v.Params, Reason: reason})
 		s.skipErr = err
 	}
-	return run, s.execute(ctx, study.NewRunner(round{afterTrial: announce, skip: skip}, run, s.load.Experiment, m))
+	err := s.execute(ctx, study.NewRunner(round{afterTrial: announce, skip: skip}, run, s.load.Experiment, m))
+	if len(run.Trials) > 0 {
+		s.reference = &run.Trials[0]
+	}
+	return run, err
 }
 
 // comparison returns the runner that compares some changes with the baseline.
@@ -337,10 +381,15 @@ func (s *screening) comparison(attempts []attempt, explanation *results.Explanat
 		changes = append(changes, a.Change)
 	}
 	e := s.load.Experiment
-	e.SkipAA = !s.dependsOnMachine() // a control shows the noise of the machine
-	m, _ := s.load.Matrix.WithChanges(changes)
+	isClear := hasClearVerdict(attempts)
+	e.SkipAA = isClear || !s.dependsOnMachine() // a control shows the noise of the machine
+	isBrief := isClear && s.isSteady(attempts...)
+	if isBrief && e.Measure.DurationRange.IsFixed() {
+		explanation.GivenWindowS = e.Measure.Duration.Seconds()
+	}
+	m, _ := s.load.Matrix.WithKeys(s.confirmingKeys(attempts...)).WithChanges(changes)
 	m.Skipped = slices.Concat(m.Skipped, s.skipped)
-	return study.NewRunner(Study{}, s.newRun(m, explanation), e, m)
+	return study.NewRunner(Study{isBrief: isBrief}, s.newRun(m, explanation), e, m)
 }
 
 // newRun returns the record of a run with the identity of the load's.
@@ -351,6 +400,7 @@ func (s *screening) newRun(m *experiment.Matrix, explanation *results.Explanatio
 	run.Environment = s.load.Run.Environment
 	run.Started = s.started
 	run.Seed = s.load.Run.Seed
+	explanation.ScreeningKeys = s.keys
 	run.Experiment.Explanation = explanation
 	return run
 }
