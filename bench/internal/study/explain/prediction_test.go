@@ -123,6 +123,12 @@ func TestOnlyWhatCanHelpIsTried(t *testing.T) {
 		"the rest if only hardware has a clear gain": {
 			system: system{flags: fullBatches, gains: gains{"disk-delay=25ms": 2}}, tried: "BatchApplyCh=true",
 		},
+		"a limit that is reached, even beside a clear gain": {
+			system: system{
+				flags: fullBatches + "link-delay=1ms", reached: "tcp_buffer_reached", gains: gains{"MaxAppendEntries=256": 2},
+			},
+			tried: "tcp-buffer=16MiB",
+		},
 		"a rival of a clear gain": {
 			system: system{
 				flags: "preset=hashicorp-raft disk-delay=32ms clients=600", gains: gains{"MaxAppendEntries=256": 2},

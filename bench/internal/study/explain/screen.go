@@ -182,7 +182,8 @@ func (s *screening) tryAll(ctx context.Context) ([]attempt, error) {
 }
 
 // tryBestFirst begins with the candidates for which the arithmetic predicts a gain. If a setting among them clearly
-// helps, it leaves out those that have no headroom to rival it. The attempts are in the order of the candidates.
+// helps, it leaves out those that have no headroom to rival it, unless the load has reached their limit. The
+// attempts are in the order of the candidates.
 func (s *screening) tryBestFirst(ctx context.Context, candidates [][]experiment.Change) ([]attempt, error) {
 	isLikely := func(parts []experiment.Change) bool { return s.predictor.predictsGain(experiment.Combine(parts)) }
 	attempts, err := s.try(ctx, xslices.Filter(candidates, isLikely)...)
@@ -197,7 +198,7 @@ func (s *screening) tryBestFirst(ctx context.Context, candidates [][]experiment.
 	}
 	rivals, err := s.try(ctx, xslices.Filter(candidates, func(parts []experiment.Change) bool {
 		c := experiment.Combine(parts)
-		return !isLikely(parts) && (c.Role == setting.RoleGuarantee || s.predictor.mayRival(c, best))
+		return !isLikely(parts) && (c.HasEvidence || c.Role == setting.RoleGuarantee || s.predictor.mayRival(c, best))
 	})...)
 
 	attempts = append(attempts, rivals...)
