@@ -391,7 +391,14 @@ func describeShortcuts(r *report.Report) []string {
 			notes = append(notes, "The screening used "+store+", and the confirmation all keys.")
 		}
 	}
-	if slices.ContainsFunc(r.Run.Trials, func(t results.Trial) bool { return t.WindowS < e.GivenWindowS }) {
+	endsSooner := func(v results.Variant) bool {
+		var windows []float64
+		for _, t := range r.Run.TrialsOf(v.ID, results.TrialMeasured) {
+			windows = append(windows, t.WindowS)
+		}
+		return len(windows) > 0 && stats.UpperMedian(windows) < e.GivenWindowS // the report prints that median
+	}
+	if slices.ContainsFunc(r.Run.Variants, endsSooner) {
 		notes = append(notes, fmt.Sprintf("The verdict needed only %s, and not the %s of --duration.",
 			r.Conditions().Trials, humanize.Seconds(e.GivenWindowS)))
 	}

@@ -110,10 +110,12 @@ func TestOnlyTheScreeningDropsAnIdleCPU(t *testing.T) {
 		cores     []string
 		baselines int
 	}{
-		"idle":                            {system: system{flags: fullBatches, cpuBusy: 0.1}, cores: []string{"2", "0"}, baselines: 2},
-		"idle at its ceiling":             {system: system{flags: fullLink, cpuBusy: 0.1}, cores: []string{"2", "0"}, baselines: 1},
-		"busy at its ceiling":             {system: system{flags: fullLink, cpuBusy: 0.4}, cores: []string{"2"}, baselines: 1},
-		"a load that only the CPU limits": {system: system{cpuBusy: 0.1}, cores: []string{"2"}, baselines: 1},
+		"idle":                {system: system{flags: fullBatches, cpuBusy: 0.1}, cores: []string{"2", "0"}, baselines: 2},
+		"idle at its ceiling": {system: system{flags: fullLink, cpuBusy: 0.1}, cores: []string{"2", "0"}, baselines: 1},
+		"busy at its ceiling": {system: system{flags: fullLink, cpuBusy: 0.4}, cores: []string{"2"}, baselines: 1},
+		"a load that only the CPU limits": {
+			system: system{cpuBusy: 0.1}, cores: []string{"2"}, baselines: 1,
+		},
 		"a change that only the CPU limits": {
 			system: system{flags: "link-bandwidth=250MB/s", cpuBusy: 0.1}, cores: []string{"2"}, baselines: 1,
 		},
@@ -134,6 +136,20 @@ func TestFreeCPUIsNoGain(t *testing.T) {
 		}
 	}})
 	assert.Len(t, comparison.Matrix.Variants, 1)
+}
+
+func TestWindowThatWasMostlyWholeIsNotCalledShortened(t *testing.T) {
+	load := system{flags: fullBatches}.load(t)
+	load.Experiment.Measure.FixDuration(time.Second)
+	l := &labtest.Lab{Complete: func(j lab.Job, trial *results.Trial) {
+		if j.Repetition > 1 {
+			trial.WindowS = 1
+		}
+	}}
+	comparison := screen(t, load, l)
+	l.Run(t, comparison)
+	require.Positive(t, comparison.Run.Experiment.Explanation.GivenWindowS)
+	assert.Empty(t, all.NewReport("", comparison.Run).Findings.Tables[0].Notes)
 }
 
 func TestOnlyAClearAndSteadyGainIsConfirmedBriefly(t *testing.T) {
