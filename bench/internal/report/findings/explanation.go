@@ -386,7 +386,7 @@ func describeShortcuts(r *report.Report) []string {
 	if keys := e.ScreeningKeys; keys > 0 {
 		store := "a small store of " + humanize.Integer(uint64(keys)) + " keys"
 		if param.Keys.Of(r.Run.Variants[0].Config) == keys {
-			notes = append(notes, "The trials used "+store+", so they do not show what a snapshot of yours costs.")
+			notes = append(notes, "The trials used "+store+". Yours takes more CPU time, and has larger snapshots.")
 		} else {
 			notes = append(notes, "The screening used "+store+", and the confirmation all keys.")
 		}

@@ -17,8 +17,9 @@ import (
 const (
 	// smallStoreKeys take far less time to preload than the 4,000 operations of a brief window.
 	smallStoreKeys = 1000
-	// maxSmallStoreBusy is the utilization below which a CPU would suffice even if a large store doubled its work.
-	maxSmallStoreBusy = 0.5
+	// maxSmallStoreBusy is the utilization below which a CPU would suffice even if a large store tripled its work.
+	// A million keys more than double the CPU time of a put.
+	maxSmallStoreBusy = 1.0 / 3
 )
 
 // smallStore returns the number of keys with which to screen a load, or 0 if it needs all of its own.

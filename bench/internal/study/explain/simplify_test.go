@@ -31,7 +31,7 @@ func TestStoreIsSmallUnlessItsSizeCanMatter(t *testing.T) {
 	const (
 		large         = "keys=50000 "
 		library       = large + fullBatches
-		allTrials     = "The trials used a small store of 1,000 keys, so they do not show what a snapshot of yours costs."
+		allTrials     = "The trials used a small store of 1,000 keys. Yours takes more CPU time, and has larger snapshots."
 		onlyScreening = "The screening used a small store of 1,000 keys, and the confirmation all keys."
 	)
 	gains := map[string]float64{"MaxAppendEntries=256": 3}
