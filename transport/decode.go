@@ -8,7 +8,6 @@ import (
 
 	pb "go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/encoding/protowire"
-	"google.golang.org/protobuf/proto"
 )
 
 var errMalformed = errors.New("malformed frame")
@@ -90,22 +89,6 @@ func decodeFragment(r fieldReader, tail [][]byte, f *fragment) error {
 		}
 	}
 	return r.err
-}
-
-// decodeHeader returns a frame's Raft message without its entries, or nil if the frame has no
-// header.
-func decodeHeader(f *frame) (*pb.Message, error) {
-	if f.Header == nil {
-		return nil, nil //nolint:nilnil // as documented
-	}
-	m := new(pb.Message)
-	if err := proto.Unmarshal(f.Header, m); err != nil {
-		return nil, fmt.Errorf("%w: header: %w", errMalformed, err)
-	}
-	if m.Snapshot != nil || len(m.Entries) > 0 || len(m.Responses) > 0 {
-		return nil, fmt.Errorf("%w: header contains entries, a snapshot or responses", errMalformed)
-	}
-	return m, nil
 }
 
 // entryStorage holds an entry together with the values that its pointer fields refer to. All

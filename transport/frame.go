@@ -3,7 +3,6 @@ package transport
 import (
 	pb "go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/encoding/protowire"
-	"google.golang.org/protobuf/proto"
 )
 
 // MinReceiveLimit is the smallest valid [Config.MaxMessageSize], in bytes. Every Raft message that
@@ -91,37 +90,6 @@ const (
 	// node decide whether an entry fits before the entry has a term and an index.
 	appendOverhead = envelopeSize + 1 + 1 + 2 + 6*maxVarintFieldSize
 )
-
-// headerOf returns a shallow copy of m without its entries and its snapshot.
-func headerOf(m *pb.Message) *pb.Message {
-	return &pb.Message{
-		Type:       m.Type,
-		To:         m.To,
-		From:       m.From,
-		Term:       m.Term,
-		LogTerm:    m.LogTerm,
-		Index:      m.Index,
-		Commit:     m.Commit,
-		Vote:       m.Vote,
-		Reject:     m.Reject,
-		RejectHint: m.RejectHint,
-		Context:    m.Context,
-	}
-}
-
-// encodeHeader encodes m without its entries, as if it started at m.Entries[first]. For an append,
-// the result is a valid MsgApp that follows the preceding entry. Its commit index may lie beyond its
-// last entry, in which case Raft uses the lower of the two.
-func encodeHeader(m *pb.Message, first int) []byte {
-	header := headerOf(m)
-	if first > 0 {
-		previous := m.Entries[first-1]
-		header.LogTerm = previous.Term
-		header.Index = previous.Index
-	}
-	encoded, _ := proto.Marshal(header) // fails only for invalid strings, and there are none
-	return encoded
-}
 
 // fieldSize returns the encoded size of a length-delimited field with n bytes of content.
 func fieldSize(n int) int { return 1 + protowire.SizeBytes(n) }
