@@ -34,7 +34,7 @@ func (Codec) Marshal(v any) (mem.BufferSlice, error) {
 	size := proto.Size(m)
 	options := proto.MarshalOptions{UseCachedSize: true}
 	if mem.IsBelowBufferPoolingThreshold(size) {
-		encoded, err := options.Marshal(m)
+		encoded, err := options.MarshalAppend(make([]byte, 0, size), m)
 		return mem.BufferSlice{mem.SliceBuffer(encoded)}, err
 	}
 

@@ -194,7 +194,8 @@ type call struct {
 	completed chan struct{} // closed once result and err are set
 	result    kv.Result
 	err       error
-	canceled  atomic.Bool // see replica.Write.Canceled
+	canceled  atomic.Bool      // see replica.Write.Canceled
+	write     [1]replica.Write // backs the call's batch, which clears it
 }
 
 func newCall() *call {
@@ -235,7 +236,7 @@ func (s *Service) execute(ctx context.Context, command kv.Command, consistency k
 	}
 	arrived := time.Now()
 	c := newCall()
-	b := batch{failFast: command.Kind == kv.KindGet && asksToFailFast(ctx)}
+	b := batch{writes: c.write[:0], failFast: command.Kind == kv.KindGet && asksToFailFast(ctx)}
 	b.add(&c.job, command, consistency)
 	if command.Kind != kv.KindGet {
 		b.writes[0].Canceled = &c.canceled

@@ -46,11 +46,12 @@ func WithReservations(service grpc.ServiceDesc, store *kv.Store) *grpc.ServiceDe
 			srv any, ctx context.Context, decode func(any) error, interceptor grpc.UnaryServerInterceptor,
 		) (any, error) {
 			flight := inflight.FromContext(ctx)
-			var request, response inflight.Reservation
+			var reserved struct{ request, response inflight.Reservation } // one allocation for both
+			request, response := &reserved.request, &reserved.response
 			defer request.Release()
 			reserveAndDecode := func(req any) (err error) {
 				var decodeErr error // already a gRPC status
-				request, err = inflight.Receive(ctx, func() error {
+				*request, err = inflight.Receive(ctx, func() error {
 					decodeErr = decode(req)
 					return decodeErr
 				})
@@ -59,7 +60,7 @@ func WithReservations(service grpc.ServiceDesc, store *kv.Store) *grpc.ServiceDe
 				}
 				if err == nil {
 					request.Resize(inflight.UnlessSmall(RequestSize(req.(proto.Message))))
-					response, err = flight.ReserveResponse(ctx, inflight.UnlessSmall(EstimateResponseSize(req, store)))
+					*response, err = flight.ReserveResponse(ctx, inflight.UnlessSmall(EstimateResponseSize(req, store)))
 				}
 				return rpcerror.Status(err)
 			}
@@ -75,7 +76,7 @@ func WithReservations(service grpc.ServiceDesc, store *kv.Store) *grpc.ServiceDe
 				_ = grpc.SetSendCompressor(ctx, encoding.Identity)
 			}
 			response.Resize(inflight.UnlessSmall(int64(size)))
-			flight.Send(response)
+			flight.Send(*response)
 			return resp, err
 		}
 	}
