@@ -5,6 +5,8 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"log"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"runtime"
@@ -33,6 +35,12 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	if followers, ok := os.LookupEnv(floorVariable); ok {
+		if err := serveFloor(strings.Fields(followers)); err != nil {
+			log.Fatal(err)
+		}
+		return
+	}
 	transport.RegisterCompressors() // as raftkv does
 	goleak.VerifyTestMain(m)
 }
@@ -105,10 +113,7 @@ func BenchmarkCluster(b *testing.B) {
 	defaults := experiment.DefaultSettings(nil).Node
 	defer defaults.ConfigureRuntime()() // as raftkv does
 
-	serverBin := filepath.Join(b.TempDir(), "raftkv")
-	buildServer := sync.OnceValues(
-		exec.CommandContext(b.Context(), "go", "build", "-o", serverBin, "raftlab/cmd/raftkv").CombinedOutput)
-
+	serverDir, serverBin := b.TempDir(), ""
 	for _, topology := range []string{cluster.InProcess, cluster.MultiProcess} {
 		for _, v := range allVariants() {
 			// The testing package calls a sub-benchmark several times to find b.N, and again for each
@@ -120,14 +125,13 @@ func BenchmarkCluster(b *testing.B) {
 					s := labSettings(b, v.settings)
 					s.Cluster.Topology = topology
 					if topology == cluster.MultiProcess {
-						out, err := buildServer()
-						require.NoError(b, err, "build raftkv: %s", out)
+						if serverBin == "" {
+							serverBin = buildServer(b, serverDir)
+						}
 						s.Cluster.ServerBin = serverBin
 					}
 					bed = startTestbed(b, s, v.workload)
-					if !testing.Short() {
-						require.NoError(b, bed.warmUp(b.Context()))
-					}
+					require.NoError(b, bed.warmUp(b.Context()))
 				}
 				bed.measure(b)
 			})
@@ -136,6 +140,14 @@ func BenchmarkCluster(b *testing.B) {
 			}
 		}
 	}
+}
+
+// buildServer builds raftkv into a directory, and returns its path.
+func buildServer(b *testing.B, dir string) string {
+	path := filepath.Join(dir, "raftkv")
+	out, err := exec.CommandContext(b.Context(), "go", "build", "-o", path, "raftlab/cmd/raftkv").CombinedOutput()
+	require.NoError(b, err, "build raftkv: %s", out)
+	return path
 }
 
 // The sub-benchmarks of a setting do different work: each value clearly changes the number of
@@ -229,7 +241,7 @@ func (t *testbed) warmUp(ctx context.Context) error {
 	deadline := time.Now().Add(time.Second)
 	step := 4 * t.clients
 	latencies := newLatencyHistogram()
-	for done := 0; done < t.warmupPuts && time.Now().Before(deadline); done += step {
+	for done := 0; done < t.warmupPuts && time.Now().Before(deadline) && !testing.Short(); done += step {
 		if err := t.put(ctx, step, latencies); err != nil {
 			return err
 		}
@@ -241,21 +253,26 @@ func (t *testbed) close() error {
 	return errors.Join(t.client.Close(), t.monitor.Close(), t.cluster.Close())
 }
 
-// measure times b.N puts. It can't use b.Loop, which would stop the timer with puts in flight.
-func (t *testbed) measure(b *testing.B) {
+// timePuts times b.N puts. It can't use b.Loop, which would stop the timer with puts in flight.
+func (t *testbed) timePuts(b *testing.B) {
 	latencies := newLatencyHistogram()
-	before := t.readCounters(b)
 	b.SetBytes(int64(t.valueSize))
-	b.ReportAllocs()
 	b.ResetTimer()
 	err := t.put(b.Context(), b.N, latencies)
 	b.StopTimer()
 	require.NoError(b, err)
+	b.ReportMetric(float64(latencies.ValueAtPercentile(50)), "p50-latency-ns")
+	b.ReportMetric(float64(latencies.ValueAtPercentile(99)), "p99-latency-ns")
+}
+
+// measure is like timePuts, but also reports the counters of the cluster.
+func (t *testbed) measure(b *testing.B) {
+	before := t.readCounters(b)
+	b.ReportAllocs()
+	t.timePuts(b)
 	after := t.readCounters(b)
 
 	n := float64(b.N)
-	b.ReportMetric(float64(latencies.ValueAtPercentile(50)), "p50-latency-ns")
-	b.ReportMetric(float64(latencies.ValueAtPercentile(99)), "p99-latency-ns")
 	b.ReportMetric(float64(after.chunks-before.chunks)/n, "chunks/op")
 	// These replace the testing package's values, which would omit the child processes.
 	b.ReportMetric(float64(after.allocatedBytes-before.allocatedBytes)/n, "B/op")
