@@ -9,13 +9,13 @@ import (
 	"raftlab/bench/internal/experiment"
 )
 
-func TestSlowDiskIsPreloadedByMoreClients(t *testing.T) {
+func TestPreloadHasAsManyClientsAsFitIntoAnAppend(t *testing.T) {
 	for settings, want := range map[string]int{
-		"disk-delay: 0s":                      16,
-		"disk-delay: 10ms":                    256,
-		"disk-delay: 10ms, value-size: 64KiB": 16,
+		"value-size: 944":                          256,
+		"value-size: 944, max-message-size: 64KiB": 32,
+		"value-size: 64KiB":                        16,
 	} {
-		source := "name: x\nfixed: {storage: wal, keys: 100, " + settings + "}"
+		source := "name: x\nfixed: {keys: 100, " + settings + "}"
 		e, err := experiment.Parse([]byte(source), "x.yaml", experiment.NewRegistry())
 		require.NoError(t, err)
 		m, err := experiment.Expand(e)
