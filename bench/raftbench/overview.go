@@ -34,7 +34,7 @@ func newOverviewCommand(targets *driver.Registry) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "overview",
 		Short: "Measure throughput, latency, batching and chunking",
-		Long: "Measure throughput, latency, batching and chunking, in about four minutes.\n\n" +
+		Long: "Measure throughput, latency, batching and chunking, in under three minutes.\n\n" +
 			`This is what "make bench" runs. It prints the result of each part ` +
 			"as soon as the part ends, and writes one HTML report with charts and CPU " +
 			`profiles. Settings apply to all parts, and a part that they make pointless is skipped. ` +
