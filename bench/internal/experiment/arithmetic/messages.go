@@ -1,6 +1,8 @@
 package arithmetic
 
 import (
+	"math"
+
 	"raftlab/bench/internal/experiment/variant"
 	"raftlab/bench/internal/results/param"
 	"raftlab/kv/node"
@@ -67,6 +69,16 @@ func (l MessageLimits) MaxAppendCount() int {
 func (l MessageLimits) AppendsFit() bool {
 	sizeByCount := float64(l.AppendCount) * float64(l.maxEntrySize)
 	return l.SplitsAppends || l.AppendSize <= l.MaxAppendSize() || sizeByCount > 0 && sizeByCount <= float64(l.MessageSize)
+}
+
+// MaxConcurrentPuts returns how many puts may be in flight without adding up to an oversized append.
+// That is at least one.
+func MaxConcurrentPuts(s *variant.Spec) int {
+	limits := MessageLimitsOf(s, false)
+	if limits.MessageSize == 0 || limits.AppendsFit() {
+		return math.MaxInt
+	}
+	return max(1, int(limits.MaxAppendSize()/(LargestValue(&s.Load)+entryOverhead+extraKeySize(&s.Load))))
 }
 
 // MaxValueSize returns the size up to which the values of puts are certain to fit into the messages between nodes.
