@@ -29,12 +29,12 @@ func RecoveryRefusal(req request.Request, m *experiment.Matrix) string {
 		}
 		text += "."
 	}
-	text += " To measure the recovery of raftkv with the same settings, run: " + asRaftkv(req, m).String()
+	text += " To measure the recovery of raftkv with the same settings, run: " + AsRaftkv(req, m).String()
 	return printable.Line(text)
 }
 
-// asRaftkv returns a request with flags in place of the presets that imitate software, and of their options.
-func asRaftkv(req request.Request, m *experiment.Matrix) request.Request {
+// AsRaftkv returns a request with flags in place of the presets that imitate software, and of their options.
+func AsRaftkv(req request.Request, m *experiment.Matrix) request.Request {
 	next := req
 	next.Presets = xslices.Filter(req.Presets, func(p request.Preset) bool { return !p.Imitates() })
 	next.Settings = nil
