@@ -386,7 +386,8 @@ func describeShortcuts(r *report.Report) []string {
 	if keys := e.ScreeningKeys; keys > 0 {
 		store := "a small store of " + humanize.Integer(uint64(keys)) + " keys"
 		if param.Keys.Of(r.Run.Variants[0].Config) == keys {
-			notes = append(notes, "The trials used "+store+". Yours takes more CPU time, and has larger snapshots.")
+			notes = append(notes,
+				"The trials used "+store+". Your larger one takes more CPU time, and has larger snapshots.")
 		} else {
 			notes = append(notes, "The screening used "+store+", and the confirmation all keys.")
 		}
@@ -399,8 +400,8 @@ func describeShortcuts(r *report.Report) []string {
 		return len(windows) > 0 && stats.UpperMedian(windows) < e.GivenWindowS // the report prints that median
 	}
 	if slices.ContainsFunc(r.Run.Variants, endsSooner) {
-		notes = append(notes, fmt.Sprintf("The verdict needed only %s, and not the %s of --duration.",
-			r.Conditions().Trials, humanize.Seconds(e.GivenWindowS)))
+		notes = append(notes, "Windows ended once they had counted enough, even before the "+
+			humanize.Seconds(e.GivenWindowS)+" of --duration.")
 	}
 	return notes
 }

@@ -388,7 +388,13 @@ func (s *screening) comparison(attempts []attempt, explanation *results.Explanat
 	if isBrief && e.Measure.DurationRange.IsFixed() {
 		explanation.GivenWindowS = e.Measure.Duration.Seconds()
 	}
-	m, _ := s.load.Matrix.WithKeys(s.confirmingKeys(attempts...)).WithChanges(changes)
+	keys := s.confirmingKeys(attempts...)
+	m, _ := s.load.Matrix.WithKeys(keys).WithChanges(changes)
+	if keys == s.keys { // files without the report's text must say so too
+		for i := range m.Variants {
+			m.Variants[i].Note += fmt.Sprintf(", with only %d keys", keys)
+		}
+	}
 	m.Skipped = slices.Concat(m.Skipped, s.skipped)
 	return study.NewRunner(Study{isBrief: isBrief}, s.newRun(m, explanation), e, m)
 }

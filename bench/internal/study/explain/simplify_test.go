@@ -3,6 +3,7 @@ package explain_test
 import (
 	"context"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -29,9 +30,10 @@ func valuesOf(jobs []lab.Job, name string) []string {
 
 func TestStoreIsSmallUnlessItsSizeCanMatter(t *testing.T) {
 	const (
-		large         = "keys=50000 "
-		library       = large + fullBatches
-		allTrials     = "The trials used a small store of 1,000 keys. Yours takes more CPU time, and has larger snapshots."
+		large     = "keys=50000 "
+		library   = large + fullBatches
+		allTrials = "The trials used a small store of 1,000 keys. " +
+			"Your larger one takes more CPU time, and has larger snapshots."
 		onlyScreening = "The screening used a small store of 1,000 keys, and the confirmation all keys."
 	)
 	gains := map[string]float64{"MaxAppendEntries=256": 3}
@@ -77,6 +79,7 @@ func TestStoreIsSmallUnlessItsSizeCanMatter(t *testing.T) {
 			}
 			for _, v := range r.Run.Variants {
 				assert.Equal(t, tt.confirmed, v.Config["keys"], v.Name)
+				assert.Equal(t, tt.note == allTrials, strings.HasSuffix(v.Note, ", with only 1000 keys"), v.Note)
 			}
 			assert.Contains(t, reopen(t, r.Run).Findings.Tables[0].Notes, tt.note)
 		})
@@ -153,7 +156,7 @@ func TestWindowThatWasMostlyWholeIsNotCalledShortened(t *testing.T) {
 }
 
 func TestOnlyAClearAndSteadyGainIsConfirmedBriefly(t *testing.T) {
-	const note = "The verdict needed only 4 repetitions × 0.25 s, and not the 9 s of --duration."
+	const note = "Windows ended once they had counted enough, even before the 9 s of --duration."
 	const frequent = fullBatches + "SnapshotInterval=1s " // but only after 8,192 entries
 	gain := func(factor float64) map[string]float64 { return map[string]float64{"MaxAppendEntries=256": factor} }
 	withSecond := func(factor float64) system {
