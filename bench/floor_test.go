@@ -130,7 +130,7 @@ func serveFloor(followers []string) error {
 		}
 		kvv1.RegisterKVServer(server, leader)
 	}
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	listener, err := new(net.ListenConfig).Listen(context.Background(), "tcp", "127.0.0.1:0")
 	if err != nil {
 		return err
 	}
