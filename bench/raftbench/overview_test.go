@@ -168,22 +168,24 @@ func TestCopyOfAnExperimentReportsLikeItsPart(t *testing.T) {
 	original := overview.Parts
 	t.Cleanup(func() { overview.Parts = original })
 	overview.Parts = []overview.Part{{ID: "mixed-sizes", Experiment: "mixed-sizes-short"}}
-	code, part, stderr := raftbench(t.Context(), "overview", "--seed", "1")
+	code, part, stderr := raftbench(t.Context(), "overview", "--seed", "1", "--duration", "2s")
 	require.Equal(t, exitDone, code, stderr)
 
 	_, source, _ := raftbench(t.Context(), "show", "mixed-sizes-short")
-	code, own, stderr := raftbench(t.Context(), "run", experimentFile(t, source), "--seed", "1")
+	code, own, stderr := raftbench(t.Context(), "run", experimentFile(t, source), "--seed", "1", "--duration", "2s")
 	require.Equal(t, exitDone, code, stderr)
 
-	// Goroutines are not scheduled alike in two simulations, and trials that agree exactly have no interval.
-	figures := regexp.MustCompile(`[\d.]+|[▏▎▍▌▋▊▉█]+`)
-	intervals := regexp.MustCompile(`95% CI|\[[^]]*\]`)
-	for _, pattern := range []string{`(?s)=> .*?an fsync\.\n`, `(?m)^ +chunking +small-p99.*\n.*\n.*\n`} {
+	// Goroutines are not scheduled alike in two simulations. Only trials that differ have an interval, and its
+	// column then takes the room of another, so a table is compared by what identifies and judges its rows.
+	figures := regexp.MustCompile(`[\d.]+`)
+	const conclusion = `(?s)(=> .*?an fsync\.)\n`
+	const table = `(?m)^ +(chunking +small-p99 +change) .*advice\n +(fragment) .* (\w+)\n +(paced) .* (\w+)\n`
+	for _, pattern := range []string{conclusion, table} {
 		excerpt := func(text string) string {
-			text = intervals.ReplaceAllString(regexp.MustCompile(pattern).FindString(text), "")
-			return unwrap(figures.ReplaceAllString(text, "N"))
+			groups := regexp.MustCompile(pattern).FindStringSubmatch(text)
+			require.NotEmpty(t, groups, text)
+			return unwrap(figures.ReplaceAllString(strings.Join(groups[1:], " "), "N"))
 		}
-		require.NotEmpty(t, excerpt(part), part)
 		assert.Equal(t, excerpt(part), excerpt(own))
 	}
 }
