@@ -51,7 +51,7 @@ func TestShortWindowGivesAtMostABound(t *testing.T) {
 	for _, flags := range testutil.FewIfShort(t, rows) {
 		args := "--clients 2 --slices off --repetitions 4 --vary build=" + flags
 		o := runCommand(t, truth, 1, args)
-		want := `=> (Use|Keep) build=old\. With new, .* at least `
+		want := `=> (Use|Keep) build=old\. (With new, .*|It has) at least `
 		if strings.HasSuffix(flags, "1s") {
 			want = `=> Inconclusive: `
 		}
