@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"raftlab/internal/gcpolicy"
 )
 
@@ -76,11 +78,17 @@ func touchedRoom() int64 { return readMetric("/memory/classes/heap/free:bytes") 
 // are garbage afterward. Huge pages would be no remedy: in a virtual machine that returns free memory to its
 // host, they can cost five times as much.
 func touchPages(size int64, limit time.Duration) {
-	const blockSize = 1 << 20
+	const (
+		blockSize         = 1 << 20
+		madvPopulateWrite = 23 // since Linux 5.14
+	)
 	start := cpuTime()
 	var blocks [][]byte // kept, or a collection by the runtime could keep the heap from growing
 	for goal := residentSize() + size; residentSize() < goal && cpuTime()-start < limit; {
 		block := make([]byte, blockSize)
+		if runtime.GOOS == "linux" { // one call costs a third less than a fault for each page
+			_ = unix.Madvise(block, madvPopulateWrite)
+		}
 		for offset := 0; offset < blockSize; offset += os.Getpagesize() {
 			block[offset] = 1
 		}
