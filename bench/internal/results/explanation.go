@@ -39,6 +39,13 @@ type Explanation struct {
 // HasTried reports whether the screening has changed the named setting. e may be nil.
 func (e *Explanation) HasTried(name string) bool { return e != nil && slices.Contains(e.Tried, name) }
 
+// HasSmallStore reports whether the variants of the run have fewer keys than the user asked for. A gain carries over
+// to the user's store, but no throughput, latency or CPU time does.
+func (r *Run) HasSmallStore() bool {
+	e := r.Experiment.Explanation
+	return e != nil && e.ScreeningKeys > 0 && param.Keys.Of(r.Variants[0].Config) == e.ScreeningKeys
+}
+
 // HasFindings reports whether the run has something to report even if it has no trial of its own. e may be nil.
 func (e *Explanation) HasFindings() bool {
 	return e != nil && (len(e.SingleTrials) > 0 || !reflect.ValueOf(e.Arithmetic).IsZero())
@@ -51,7 +58,8 @@ type SingleTrial struct {
 	Role   setting.Role      `json:"role,omitempty"`
 	// Metric is the key of the metric by which the trial was judged.
 	Metric string `json:"metric"`
-	// Value is in the unit of that metric, or 0 if the trial has none. IsBound reports that the true value may be worse.
+	// Value is in the unit of that metric, or 0 if the trial has none or had a small store. IsBound reports that the
+	// true value may be worse.
 	Value   float64 `json:"value,omitempty"`
 	IsBound bool    `json:"bound,omitempty"`
 	// Effect compares a change with the baseline, in the words that the screening printed: "throughput -41%".

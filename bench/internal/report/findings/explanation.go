@@ -385,9 +385,9 @@ func describeShortcuts(r *report.Report) []string {
 	e := r.Run.Experiment.Explanation
 	if keys := e.ScreeningKeys; keys > 0 {
 		store := "a small store of " + humanize.Integer(uint64(keys)) + " keys"
-		if param.Keys.Of(r.Run.Variants[0].Config) == keys {
+		if r.Run.HasSmallStore() {
 			notes = append(notes,
-				"The trials used "+store+". Your larger one takes more CPU time, and has larger snapshots.")
+				"The trials used "+store+", so only changes are shown. For absolute figures, omit --explain.")
 		} else {
 			notes = append(notes, "The screening used "+store+", and the confirmation all keys.")
 		}

@@ -57,7 +57,8 @@ func (r *Record) Add(round *results.Run) {
 	for _, t := range round.TrialsOf("", results.TrialMeasured) {
 		v := round.Variant(t.Variant)
 		single := results.SingleTrial{Metric: metric}
-		if e := summary.Variant(v.ID).Metrics[metric]; !results.IsFailedLatency(metric, e.Center) {
+		e := summary.Variant(v.ID).Metrics[metric]
+		if !round.HasSmallStore() && !results.IsFailedLatency(metric, e.Center) {
 			single.Value = e.Center
 			single.IsBound = e.Censored || e.Optimistic
 		}

@@ -11,7 +11,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/lab"
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/export"
 	"raftlab/bench/internal/report/page"
+	"raftlab/bench/internal/report/plot"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/all"
@@ -32,8 +35,8 @@ func TestStoreIsSmallUnlessItsSizeCanMatter(t *testing.T) {
 	const (
 		large     = "keys=50000 "
 		library   = large + fullBatches
-		allTrials = "The trials used a small store of 1,000 keys. " +
-			"Your larger one takes more CPU time, and has larger snapshots."
+		allTrials = "The trials used a small store of 1,000 keys, so only changes are shown. " +
+			"For absolute figures, omit --explain."
 		onlyScreening = "The screening used a small store of 1,000 keys, and the confirmation all keys."
 	)
 	gains := map[string]float64{"MaxAppendEntries=256": 3}
@@ -86,6 +89,44 @@ func TestStoreIsSmallUnlessItsSizeCanMatter(t *testing.T) {
 	}
 }
 
+func TestSmallStoreShowsOnlyChanges(t *testing.T) {
+	for name, tt := range map[string]struct {
+		cpuBusy      float64
+		hasAbsolutes bool
+	}{
+		"a small store": {cpuBusy: 0.1},
+		"all keys":      {cpuBusy: 0.2, hasAbsolutes: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			gains := map[string]float64{"MaxAppendEntries=256": 3}
+			live, _ := system{flags: fullBatches + "keys=50000", cpuBusy: tt.cpuBusy, gains: gains}.explain(t)
+			r := reopen(t, live.Run)
+			assert.Contains(t, briefOf(t, r), "It raises throughput 3.0x.")
+
+			var csv, json strings.Builder
+			require.NoError(t, export.WriteCSV(&csv, []*report.Report{r}))
+			require.NoError(t, export.WriteJSON(&json, []*report.Report{r}))
+			assert.Equal(t, tt.hasAbsolutes, strings.Contains(briefOf(t, r), "variant ops/s"), "the table")
+			assert.Equal(t, tt.hasAbsolutes, strings.Contains(csv.String(), "trials,ops/s"), "CSV")
+			assert.Equal(t, tt.hasAbsolutes, strings.Contains(json.String(), `"`+results.MetricThroughput+`": {`), "JSON")
+			assert.Equal(t, tt.hasAbsolutes, strings.Contains(json.String(), `"utilization"`), "JSON")
+			assert.Equal(t, tt.hasAbsolutes, len(plot.TimeSeries(r)) > 0, "the page")
+		})
+	}
+}
+
+func TestElectionOptionsAreTriedOnlyAfterAnElection(t *testing.T) {
+	for want, s := range map[bool]system{
+		false: {flags: "preset=etcd-raft", unreached: results.CounterElections},
+		true:  {flags: "preset=etcd-raft", reached: results.CounterElections},
+	} {
+		_, jobs := s.explain(t)
+		for _, option := range []string{"PreVote=true", "CheckQuorum=true"} {
+			assert.Equal(t, want, slices.ContainsFunc(jobs, func(j lab.Job) bool { return has(j, option) }), option)
+		}
+	}
+}
+
 func TestUnfinishedScreeningMentionsItsSmallStore(t *testing.T) {
 	for reached, isSmall := range map[string]bool{"": true, "snapshots_installed": false} {
 		s := system{flags: fullBatches + "keys=50000", reached: reached}
@@ -98,7 +139,9 @@ func TestUnfinishedScreeningMentionsItsSmallStore(t *testing.T) {
 		}, func(string) {})
 		require.NoError(t, err)
 
-		text := page.Digest(reopen(t, record.Unfinished(context.Canceled))).Text()
+		run := record.Unfinished(context.Canceled)
+		assert.Equal(t, isSmall, run.Experiment.Explanation.SingleTrials[0].Value == 0, "the throughput is withheld")
+		text := page.Digest(reopen(t, run)).Text()
 		if isSmall {
 			assert.Contains(t, text, "small store")
 		} else {
