@@ -23,5 +23,5 @@ reasons:
   - avoid: {batching: linger, clients: 2}
     because: With linger, the leader waits for further puts, which so few clients cannot send.
 assumes: [op, workload, rate, think-time, batching]
-measure: {warmup: 300ms, duration: 1s, repetitions: 2, profile-duration: 0s}
+measure: {warmup: 300ms, duration: 1500ms, repetitions: 2, profile-duration: 0s}
 adaptive: true
