@@ -19,6 +19,6 @@ var Parts = []Part{
 	{ID: "append-size", Experiment: "append-size-short", RecordedTime: 12 * time.Second},
 	{ID: "chunking", Experiment: "chunking-short", RecordedTime: 8 * time.Second},
 	{ID: "message-limit", Experiment: "message-limit-short", RecordedTime: 14 * time.Second},
-	{ID: "chunk-size", Experiment: "chunk-size-short", RecordedTime: 37 * time.Second},
+	{ID: "chunk-size", Experiment: "chunk-size-short", RecordedTime: 46 * time.Second},
 	{ID: "mixed-sizes", Experiment: "mixed-sizes-short", RecordedTime: 4 * time.Second},
 }
