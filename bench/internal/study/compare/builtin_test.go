@@ -185,6 +185,6 @@ func TestConclusionOfMessageLimit(t *testing.T) {
 			t.BytesPerS *= 5
 		}
 	})
-	assert.Regexp(t, `^Use peer-transport=stream max-message-size=32KiB chunk-size=32KiB\. `+
+	assert.Regexp(t, `^Use peer-transport=stream max-message-size=4MiB chunk-size=4MiB\. `+
 		`It has [\d.]+x the throughput of the baseline\.$`, studytest.Report(run).Conclusions()[0].Statement())
 }
