@@ -181,10 +181,6 @@ func TestMetricsOfProcesses(t *testing.T) {
 		_, _, err = expandWith(t, "metric: "+name, "--endpoints 127.0.0.1:1")
 		require.ErrorContains(t, err, "metric "+name+" requires servers that raftbench starts")
 	}
-	_, _, err := expandWith(t, "", "--metric memory/data")
-	require.ErrorContains(t, err, "use memory, which is the peak RSS")
-	_, _, err = expandWith(t, "metric: RSS/live", "")
-	require.ErrorContains(t, err, "use memory, which is the peak RSS")
 }
 
 func TestVerifyLetsAnOpenLoopAddClients(t *testing.T) {

@@ -11,10 +11,6 @@ import (
 
 // ParseMetric is like results.ParseMetric, but its error suggests a similar name if there is one.
 func ParseMetric(name string) (key string, err error) {
-	if name == "memory/data" || name == "RSS/live" {
-		return "", fmt.Errorf("metric %q has been removed, because a larger heap made it look better; "+
-			"use memory, which is the peak RSS of a node", name)
-	}
 	key, err = results.ParseMetric(name)
 	if err == nil {
 		return key, nil

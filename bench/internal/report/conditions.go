@@ -33,10 +33,8 @@ type Conditions struct {
 	SimulatedDisk string
 	// SetupNote is the result of [results.Run.SetupNote].
 	SetupNote string
-	// Trials counts the valid trials of a variant, and gives their window as it was measured:
-	// "4 repetitions × 0.2 s".
-	Trials string
-	// TrialsWithWarmup adds the time under load, if it is known: "4 repetitions × 1 s (1.3 s with warm-up)".
+	// TrialsWithWarmup counts the valid trials of a variant, and gives their window as it was measured, and their
+	// time under load if that is known: "4 repetitions × 1 s (1.3 s with warm-up)".
 	TrialsWithWarmup string
 	// TimeUnderLoad includes the warm-up: "1.3 s under load".
 	TimeUnderLoad string
@@ -44,8 +42,7 @@ type Conditions struct {
 
 // Conditions returns the conditions of the run.
 func (r *Report) Conditions() Conditions {
-	c := Conditions{Presets: r.Run.Presets, Settings: FixedSettings(r), Trials: describeTrials(r.Run, "")}
-	c.SetupNote = r.Run.SetupNote()
+	c := Conditions{Presets: r.Run.Presets, Settings: FixedSettings(r), SetupNote: r.Run.SetupNote()}
 	c.addChosenSettings(r)
 	if len(r.ValuesOf(param.DiskDelay.Name)) > 1 {
 		c.SimulatedDisk = DefaultDisk(r)

@@ -34,7 +34,6 @@ var (
 	Calls                = word("calls")
 	Conns                = count("conns")
 	Read                 = word("read")
-	AttemptTimeout       = duration("attempt-timeout")
 )
 
 // The system under test, and what happens to it.
@@ -98,7 +97,6 @@ var (
 	OpInsert           = Op.With("insert")
 	OpMixed            = Op.With("mixed")
 	NoWorkload         = Workload.With("none")
-	NoEvents           = Events.With("none")
 	CallsUnary         = Calls.With("unary")
 	CallsBatched       = Calls.With("batched")
 	TargetRaftkv       = Target.With("raftkv")
@@ -109,9 +107,7 @@ var (
 	BatchingLinger     = Batching.With("linger")
 	ChunkingNone       = Chunking.With("none")
 	ChunkingPaced      = Chunking.With("paced")
-	TransportStream    = PeerTransport.With("stream")
 	TransportUnary     = PeerTransport.With("unary")
-	CodecProto         = Codec.With("proto")
 	CodecZeroCopy      = Codec.With("zero-copy")
 	CompressionNone    = Compression.With("none")
 	StorageMemory      = Storage.With("memory")
@@ -126,7 +122,6 @@ var (
 	ReadStale          = Read.With("stale")
 	ReadLinearizable   = Read.With("linearizable")
 	DetectByConnection = FailureDetector.With("connection")
-	DetectByTimeout    = FailureDetector.With("timeout")
 )
 
 func word(name string) Setting[string] {

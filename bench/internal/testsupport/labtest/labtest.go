@@ -45,7 +45,6 @@ func Expand(t *testing.T, source string, targets *driver.Registry) (*experiment.
 		e, err = experiment.Load(source, targets)
 	} else {
 		e, err = experiment.Parse([]byte("name: x\n"+source), "x.yaml", targets)
-		require.NoError(t, err)
 	}
 	require.NoError(t, err)
 	m, err := experiment.Expand(e)
