@@ -133,13 +133,16 @@ func (r *Report) ValuesOf(name string) []string {
 	return values
 }
 
-// WorkingVariants returns the measured variants that have valid trials.
-func WorkingVariants(r *Report) []*answer.VariantSummary {
+// MeasuredVariants returns the summaries of the variants that are no A/A controls.
+func (r *Report) MeasuredVariants() []*answer.VariantSummary {
 	var variants []*answer.VariantSummary
 	for _, v := range r.Run.MeasuredVariants() {
-		if summary := r.Variant(v.ID); summary.Worked() {
-			variants = append(variants, summary)
-		}
+		variants = append(variants, r.Variant(v.ID))
 	}
 	return variants
+}
+
+// WorkingVariants returns the measured variants that have valid trials.
+func WorkingVariants(r *Report) []*answer.VariantSummary {
+	return xslices.Filter(r.MeasuredVariants(), (*answer.VariantSummary).Worked)
 }

@@ -31,13 +31,7 @@ func (r *Report) Labels(variants []*answer.VariantSummary, ignored ...string) []
 }
 
 // Label returns the label of a variant among all measured ones.
-func (r *Report) Label(v *answer.VariantSummary) string {
-	var all []*answer.VariantSummary
-	for _, other := range r.Run.MeasuredVariants() {
-		all = append(all, r.Variant(other.ID))
-	}
-	return r.LabelAmong(v, all)
-}
+func (r *Report) Label(v *answer.VariantSummary) string { return r.LabelAmong(v, r.MeasuredVariants()) }
 
 // LabelAmong returns the label that tells a variant from others, without the ignored axes. It is empty if they all
 // agree.

@@ -8,6 +8,7 @@ import (
 	"raftlab/bench/internal/experiment/variant"
 	"raftlab/bench/internal/results/param"
 	"raftlab/internal/simnet"
+	"raftlab/internal/xslices"
 	"raftlab/kv/node"
 	"raftlab/kv/setting"
 )
@@ -59,12 +60,7 @@ func writesWait(s *variant.Spec, b MaxBandwidth) bool {
 
 // responsesWait reports whether each node that serves reads has an emulated interface.
 func responsesWait(s *variant.Spec, b MaxBandwidth) bool {
-	for _, id := range readServers(s) {
-		if !b.isLimit(s.Cluster.NodeConfig(id).NICBandwidth) {
-			return false
-		}
-	}
-	return true
+	return xslices.All(readServers(s), func(id uint64) bool { return b.isLimit(s.Cluster.NodeConfig(id).NICBandwidth) })
 }
 
 // CatchUpWaits reports whether anything other than the CPU may limit a node that catches up.

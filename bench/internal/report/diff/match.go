@@ -85,12 +85,7 @@ func (p pair) worked() bool { return p.variants[0].Worked() && p.variants[1].Wor
 // axes returns the settings that either run varies.
 func (p pair) axes() []string {
 	axes := p.variants[0].report.VaryingAxes()
-	for _, axis := range p.variants[1].report.VaryingAxes() {
-		if !slices.Contains(axes, axis) {
-			axes = append(axes, axis)
-		}
-	}
-	return axes
+	return append(axes, xslices.Without(p.variants[1].report.VaryingAxes(), axes...)...)
 }
 
 // params returns the settings that are in the name of either variant, and on which both agree.

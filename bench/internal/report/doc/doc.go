@@ -20,6 +20,8 @@ package doc
 import (
 	"slices"
 	"strings"
+
+	"raftlab/internal/xslices"
 )
 
 // Document is a titled list of sections.
@@ -122,11 +124,5 @@ func (s Section) visibleTitle() string {
 
 // join joins the texts that are not empty.
 func join(separator string, texts ...string) string {
-	var parts []string
-	for _, text := range texts {
-		if text != "" {
-			parts = append(parts, text)
-		}
-	}
-	return strings.Join(parts, separator)
+	return strings.Join(xslices.Without(texts, ""), separator)
 }

@@ -12,17 +12,12 @@ import (
 	"raftlab/bench/internal/results/param"
 	"raftlab/bench/internal/stats"
 	"raftlab/internal/humanize"
-	"raftlab/internal/xslices"
 )
 
 // throughputHeadline states the peak throughput of each operation for each call mode, and the
 // single-client latency.
 func throughputHeadline(r *report.Report) string {
-	var measured []*answer.VariantSummary
-	for _, variant := range r.Run.MeasuredVariants() {
-		measured = append(measured, r.Variant(variant.ID))
-	}
-	working := xslices.Filter(measured, (*answer.VariantSummary).Worked)
+	working := report.WorkingVariants(r)
 	peaks := describePeaks(working)
 	if peaks == "" {
 		return ""
@@ -32,7 +27,8 @@ func throughputHeadline(r *report.Report) string {
 	if len(r.Summary.Failures) > 0 { // the store's limits were exceeded, not found
 		label = "Throughput of the successful operations"
 	}
-	if len(working) < len(measured) && !r.Run.Complete { // the fastest variant may be among the missing ones
+	lacksVariants := len(working) < len(r.Run.MeasuredVariants())
+	if lacksVariants && !r.Run.Complete { // the fastest variant may be among the missing ones
 		label += " so far"
 	}
 	return phrase.Join(" ", label+": "+peaks+".", stateSingleClientLatency(working))

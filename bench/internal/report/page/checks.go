@@ -70,13 +70,11 @@ func briefChecks(reports []*report.Report) doc.Section {
 func warningsBesides(r *report.Report, sentences []string) []string {
 	// The warning of a comparison may have a shorter name for its variant than the run's.
 	quotable := slices.Clone(r.Summary.Warnings)
-	var comparisons []answer.Comparison
 	for _, result := range r.Answer.Results {
-		comparisons = append(comparisons, result.Comparisons()...)
-	}
-	for _, c := range comparisons {
-		if c.Warning != nil {
-			quotable = append(quotable, *c.Warning)
+		for _, c := range result.Comparisons() {
+			if c.Warning != nil {
+				quotable = append(quotable, *c.Warning)
+			}
 		}
 	}
 

@@ -11,6 +11,7 @@ import (
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
+	"raftlab/internal/xslices"
 )
 
 // OperationsSection breaks the results of mixed loads down by operation type.
@@ -25,13 +26,8 @@ func OperationsSection(r *report.Report, maxVariants int) doc.Section {
 // name of the variant. If there are more than maxVariants such variants, it shows those with the
 // highest p99. It is empty if there are none.
 func Operations(r *report.Report, maxVariants int) doc.Table {
-	measured := r.Run.MeasuredVariants()
-	var mixed []*answer.VariantSummary
-	for _, variant := range measured {
-		if v := r.Variant(variant.ID); len(v.Operations) > 0 && !v.Failed {
-			mixed = append(mixed, v)
-		}
-	}
+	measured := r.MeasuredVariants()
+	mixed := xslices.Filter(measured, func(v *answer.VariantSummary) bool { return len(v.Operations) > 0 && !v.Failed })
 	if len(mixed) == 0 {
 		return doc.Table{}
 	}

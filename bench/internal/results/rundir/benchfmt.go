@@ -13,6 +13,7 @@ import (
 
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/param"
+	"raftlab/internal/xslices"
 )
 
 // writeBenchfmt writes the valid measured trials of a run in the Go benchmark format, which
@@ -150,12 +151,8 @@ var nameEscaper = strings.NewReplacer("/s", "ps", "/", "_", " ", "_")
 // benchmarkName returns a name such as BenchmarkPut/topology=multi-process/clients=16-2. The axes
 // appear in the order of the experiment, as keys that benchstat can group and filter by.
 func benchmarkName(run *results.Run, v *results.Variant) string {
-	keys := slices.Clone(run.Experiment.Axes)
-	for _, key := range slices.Sorted(maps.Keys(v.Params)) {
-		if !slices.Contains(keys, key) {
-			keys = append(keys, key)
-		}
-	}
+	axes := run.Experiment.Axes
+	keys := slices.Concat(axes, xslices.Without(slices.Sorted(maps.Keys(v.Params)), axes...))
 
 	var b strings.Builder
 	op := cmp.Or(param.Op.Of(v.Config), param.OpPut.Value)
