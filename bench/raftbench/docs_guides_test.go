@@ -32,7 +32,7 @@ func TestDocumentedValuesAreAccepted(t *testing.T) {
 // HdrHistogram's log processor needs a tag that is in the log.
 func TestDocumentedHistogramTagExists(t *testing.T) {
 	commandPattern := regexp.MustCompile(`-i profiles/latest/(\S+) -tag (\S+)`)
-	match := commandPattern.FindStringSubmatch(readDocument(t, "docs/reports.md"))
+	match := commandPattern.FindStringSubmatch(readDocument(t, "docs/benchmarks.md"))
 	if assert.NotNil(t, match, "the command for the log processor") {
 		assert.Contains(t, readDocument(t, "profiles/reference/"+match[1]), "\nTag="+match[2]+",")
 	}

@@ -12,7 +12,7 @@ import (
 	"raftlab/internal/testutil"
 )
 
-// The simulated commands of the key results print their advice, and their figures within a quarter.
+// The simulated commands of the key results print their advice, and any stated figure within a quarter.
 // They run without CPU time here, so that the speed of the machine does not matter. What the CPU takes
 // from a figure is therefore not checked.
 func TestKeyResults(t *testing.T) {
@@ -26,8 +26,8 @@ func TestKeyResults(t *testing.T) {
 	}{
 		{number: 1, path: "README.md", start: "**1. ", advice: "MaxSizePerMsg=32KiB stalls on appends above 32KiB"},
 		{number: 2, path: "README.md", start: "**2. ", advice: "Keep peer-transport=stream", hasChange: true},
-		{number: 4, path: tuning, start: "### Pacing large writes", advice: "Use chunking=paced", hasChange: true},
-		{number: 5, path: tuning, start: "### Waiting for more writes", advice: "Use batching=adaptive", hasChange: true},
+		{number: 4, path: tuning, start: "### Pacing large writes", advice: "Use chunking=paced"},
+		{number: 5, path: tuning, start: "### Waiting for more writes", advice: "Use batching=adaptive"},
 		{number: 6, path: tuning, start: "If the leader's disk stalls", advice: "Use raft-loop=early-apply. Its downtime is"},
 	}
 	for _, tt := range tests {

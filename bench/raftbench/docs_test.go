@@ -29,13 +29,9 @@ import (
 // documents returns the paths of all Markdown documents, relative to the root of the repository.
 func documents(t *testing.T) []string {
 	t.Helper()
-	paths := []string{"README.md", "CHANGELOG.md", "CONTRIBUTING.md"}
-	for _, pattern := range []string{"docs/*.md", "docs/*/*.md", "findings/*.md"} {
-		found, err := fs.Glob(os.DirFS("../.."), pattern)
-		require.NoError(t, err)
-		paths = append(paths, found...)
-	}
-	return paths
+	pages, err := fs.Glob(os.DirFS("../.."), "docs/*.md")
+	require.NoError(t, err)
+	return append([]string{"README.md", "CHANGELOG.md", "CONTRIBUTING.md"}, pages...)
 }
 
 var (
@@ -257,10 +253,9 @@ func TestDocumentedNamesExist(t *testing.T) {
 	}
 	// These belong to other software.
 	notMetrics := []string{
-		"api_batch_linger_ms", "election_timeout_max", "election_timeout_min", "heartbeat_interval",
+		"election_timeout_max", "election_timeout_min", "heartbeat_interval",
 		"max_in_snapshot_log_to_keep", "max_payload_entries", "snapshot_max_chunk_size", "stream_append", "tcp_rmem",
-		"etcd_disk_wal_fsync_duration_seconds", "etcd_network_peer_round_trip_time_seconds",
-		"performance_multiplier", "raft_multiplier",
+		"etcd_disk_wal_fsync_duration_seconds", "performance_multiplier", "raft_multiplier",
 	}
 
 	var allText strings.Builder
@@ -331,15 +326,11 @@ func TestDocumentLinks(t *testing.T) {
 	}
 }
 
-// The index has exactly one entry for every document other than itself and the front page.
+// The table of the README has exactly one row for every other document.
 func TestDocumentIndex(t *testing.T) {
-	const index = "docs/README.md"
-	entryPattern := regexp.MustCompile(`(?m)^- \[[^]]+` + linkPattern.String())
-	listed := []string{"README.md", index}
-	for _, link := range findAll(entryPattern, readDocument(t, index)) {
-		listed = append(listed, filepath.Join("docs", link))
-	}
-	assert.ElementsMatch(t, documents(t), listed, "list A has the documents, and list B the entries of %s", index)
+	rowPattern := regexp.MustCompile(`(?m)^\| \[[^]]+` + linkPattern.String())
+	listed := append(findAll(rowPattern, readDocument(t, "README.md")), "README.md")
+	assert.ElementsMatch(t, documents(t), listed, "list A has the documents, and list B the rows in README.md")
 }
 
 // Git ignores the files that the documented commands create, so they do not make builds dirty.

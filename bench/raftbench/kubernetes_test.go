@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -105,7 +106,29 @@ func testGeneratorDeletion(t *testing.T, image string) {
 	}
 }
 
-// testOperatingGuide runs the commands under "Run a cluster on Kubernetes" in docs/operating.md. It
+// manifestCommands returns the indented blocks in the comments of the manifests in docs/deploy. They start a
+// cluster, repair it and use it.
+func manifestCommands(t *testing.T) []string {
+	t.Helper()
+	const indent = "#     "
+	text := readDocument(t, "docs/deploy/kubernetes.yaml") + readDocument(t, "docs/deploy/kubernetes-client.yaml")
+	var blocks []string
+	for _, block := range regexp.MustCompile(`(?m)(^`+indent+`.*\n)+`).FindAllString(text, -1) {
+		blocks = append(blocks, strings.ReplaceAll(block, indent, ""))
+	}
+	require.Len(t, blocks, 3)
+	return blocks
+}
+
+// This much of the manifests' commands can be checked without a cluster.
+func TestManifestCommandsParse(t *testing.T) {
+	for _, commands := range manifestCommands(t) {
+		out, err := exec.CommandContext(t.Context(), "sh", "-n", "-c", commands).CombinedOutput()
+		assert.NoError(t, err, "%s%s", commands, out)
+	}
+}
+
+// testOperatingGuide runs the commands in the comments of the manifests in docs/deploy. It
 // first deploys an image that cannot be pulled, to check that the cluster recovers from that.
 func testOperatingGuide(t *testing.T, image string) {
 	useTemporaryNamespace(t)
@@ -129,10 +152,10 @@ func testOperatingGuide(t *testing.T, image string) {
 		return string(out)
 	}
 
-	_, text, _ := strings.Cut(readDocument(t, "docs/operating.md"), "\n## Run a cluster on Kubernetes\n")
-	text, _, _ = strings.Cut(text, "\n## ")
-	blocks := shellBlocks(strings.ReplaceAll(text, "registry.example.org/raftlab:1", image))
-	require.Len(t, blocks, 3, "expected one shell block each to start, use and repair the cluster")
+	blocks := manifestCommands(t)
+	for i := range blocks {
+		blocks[i] = strings.ReplaceAll(blocks[i], "registry.example.org/raftlab:1", image)
+	}
 
 	const (
 		apply     = "kubectl apply -f raftkv.yaml"
@@ -147,7 +170,7 @@ func testOperatingGuide(t *testing.T, image string) {
 		}
 	}
 
-	_, start, _ := strings.Cut(blocks[0].commands, "\n") // skip "make image"
+	_, start, _ := strings.Cut(blocks[0], "\n") // skip "make image"
 	beforeApply, afterApply, _ := strings.Cut(start, apply)
 	shell(beforeApply + "sed -i.bak 's/cpu: 500m/cpu: 100m/' raftkv.yaml") // so that five pods fit on a small host
 	shell("sed 's,image: .*,image: localhost:1/none:1,' raftkv.yaml | kubectl apply -f -")
@@ -158,7 +181,7 @@ func testOperatingGuide(t *testing.T, image string) {
 
 	for _, block := range blocks[1:] {
 		waitForVoters(3) // as the guide says
-		shell(block.commands)
+		shell(block)
 		shell(apply)
 		assert.Equal(t, "hello", shell("kubectl exec raftkv-1 -- /raftkv get greeting --read follower"))
 		assert.Equal(t, originalID, shell(clusterID))

@@ -1,7 +1,12 @@
 # An example client that writes one key to the cluster in kubernetes.yaml.
 #
-# Before you apply this file, set the container image below and create the secret raftkv-client. See
-# "Run a cluster on Kubernetes" in docs/operating.md for the commands.
+# Run it from the directory in which you have started that cluster:
+#
+#     kubectl create secret generic raftkv-client --from-file=certs/ca.crt \
+#       --from-file=tls.crt=certs/client.crt --from-file=tls.key=certs/client.key \
+#       --dry-run=client -o yaml | kubectl apply -f -
+#     sed s,IMAGE,registry.example.org/raftlab:1, docs/deploy/kubernetes-client.yaml | kubectl apply -f -
+#     kubectl wait --for=jsonpath='{.status.phase}'=Succeeded pod/client
 apiVersion: v1
 kind: Pod
 metadata: {name: client}

@@ -1,8 +1,36 @@
 # A three-node raftkv cluster with TLS and persistent volumes. The nodes form the cluster on their
 # own.
 #
-# Before you apply this file, set the container image below and create the secret raftkv-certs. See
-# "Run a cluster on Kubernetes" in docs/operating.md for the commands.
+# It needs Kubernetes 1.34 or later. Before that version, minReadySeconds has no effect with parallel
+# pods, so a rolling update does not pause between them. The nodes do not run as root, so your default
+# storage class must honor fsGroup or create world-writable volumes.
+#
+# To start the cluster, run these commands in raftlab's directory, with your own registry in place of
+# registry.example.org. kubernetes-client.yaml then shows how an application connects.
+#
+#     make image PUSH=registry.example.org/raftlab:1
+#     bin/raftkv certs certs
+#     kubectl create secret generic raftkv-certs --from-file=certs/ca.crt \
+#       --from-file=tls.crt=certs/nodes.crt --from-file=tls.key=certs/nodes.key \
+#       --dry-run=client -o yaml | kubectl apply -f -
+#     sed s,IMAGE,registry.example.org/raftlab:1, docs/deploy/kubernetes.yaml > raftkv.yaml
+#     kubectl apply -f raftkv.yaml
+#     kubectl rollout status statefulset/raftkv
+#     kubectl exec raftkv-1 -- /raftkv cluster status
+#
+# To change the configuration, edit raftkv.yaml and apply it again. Repair any broken pod first. A
+# rolling update may restart a healthy pod before the broken one, and with two of three pods down, the
+# cluster is unavailable.
+#
+# To renew the certificates, repeat "raftkv certs" and "kubectl create secret" in the same directory
+# once a year. The nodes pick up the new secret within about two minutes, without a restart.
+#
+# If a volume is lost or damaged, delete its claim and its pod. The new pod joins with an empty volume
+# and copies the data from the leader. A majority of the voters must be running.
+#
+#     kubectl delete pvc data-raftkv-1 --wait=false
+#     kubectl delete pod raftkv-1
+#     kubectl rollout status statefulset/raftkv
 apiVersion: v1
 kind: Service
 metadata: {name: raftkv, labels: {app.kubernetes.io/name: raftlab, app.kubernetes.io/instance: raftkv, app.kubernetes.io/component: server}}
@@ -16,6 +44,8 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata: {name: raftkv, labels: {app.kubernetes.io/name: raftlab, app.kubernetes.io/instance: raftkv, app.kubernetes.io/component: server}}
 spec:
+  # This blocks "kubectl drain" while two of the three pods are not ready. If those cannot become ready
+  # on their current machines, add "unhealthyPodEvictionPolicy: AlwaysAllow".
   maxUnavailable: 1
   selector: {matchLabels: {app.kubernetes.io/name: raftlab, app.kubernetes.io/instance: raftkv, app.kubernetes.io/component: server}}
 ---
@@ -24,6 +54,9 @@ kind: StatefulSet
 metadata: {name: raftkv, labels: {app.kubernetes.io/name: raftlab, app.kubernetes.io/instance: raftkv, app.kubernetes.io/component: server}}
 spec:
   serviceName: raftkv
+  # To scale the cluster, change this number. Remove fewer than half of the pods at a time. Their nodes
+  # are demoted after 10 seconds, and removed after 10 minutes if their host names no longer resolve.
+  # Kubernetes keeps their volumes until you delete the claims, such as data-raftkv-4.
   replicas: 3
   # A rolling update waits this long between pods, which is longer than the 10 seconds after which
   # the leader can demote an unreachable voter.

@@ -49,10 +49,12 @@ func formatReference(t *testing.T) string {
 	server.Node.Storage = node.StorageWAL
 	empty, err := parseBuiltIn([]byte("name: empty"), "empty.yaml", targets)
 	require.NoError(t, err)
+	plain, err := Load(PlainLoad, targets)
+	require.NoError(t, err)
 	sections := []referenceSection{
 		{
 			title:   "Target and workload",
-			intro:   "These settings select the system under test and describe the load that it receives.",
+			intro:   "`raftbench` also has the targets [`hashicorp` and `etcd-raft`](libraries.md#run-the-real-library).",
 			configs: []any{&defaults, &defaults.Load},
 		},
 		{
@@ -67,23 +69,22 @@ func formatReference(t *testing.T) string {
 		},
 		{
 			title: "Nodes",
-			intro: "These settings configure each node. Every one of them is both a flag of `raftkv serve` and a\n" +
-				"setting of experiments. The defaults are those of `raftkv serve`, from which\n" +
-				"[`raftbench` differs in `storage` and `codec`, and in `disk-delay` in a simulation]" +
-				"(benchmarks.md#the-defaults).",
+			intro: "These are flags of both `raftkv serve` and `raftbench`. The defaults are those of `raftkv serve`,\n" +
+				"from which [`raftbench` differs in `storage`, `codec` and `disk-delay`](benchmarks.md#the-defaults).",
 			configs: []any{&server.Node},
 		},
 		{
-			title: "Node identity, addresses and TLS",
-			intro: "These are flags of `raftkv serve` only. In an experiment, `raftbench` chooses them for each node.\n" +
-				"For the flags that control logging, profiling and shutdown, see `raftkv help serve`.",
+			title:      "Node identity, addresses and TLS",
+			intro:      "These are flags of `raftkv serve` only, and `raftkv help serve` has their whole descriptions.",
 			configs:    []any{&server.Node},
 			isIdentity: true,
 		},
 		{
 			title: "Measurement",
-			intro: "These keys go under `measure` in an experiment file and cannot be varied. All except `interval` are\n" +
-				"also flags of `raftbench run`, as in `--duration 5s`.",
+			intro: "These keys go under `measure` in an experiment file. All except `interval` are also flags, which\n" +
+				"`raftbench help run` describes. The built-in experiments and a comparison of flags choose their own\n" +
+				"lengths and repetitions, which a run prints first. Unless you set a length, it [adapts to the\n" +
+				"load](accuracy.md#how-latency-is-measured).",
 			configs: []any{&empty.Measure},
 		},
 	}
@@ -99,7 +100,8 @@ func formatReference(t *testing.T) string {
 			for _, s := range setting.List(config) {
 				if s.IsIdentity == section.isIdentity {
 					require.NotEmpty(t, s.Usage, "setting %s has no description", s.Name)
-					b.WriteString(formatReferenceRow(withTargets(s, targets), tagOf(config, s.Name)))
+					defaultValue := referenceDefault(s, &plain.Measure)
+					b.WriteString(formatReferenceRow(withTargets(s, targets), tagOf(config, s.Name), defaultValue))
 				}
 			}
 		}
@@ -117,22 +119,39 @@ func tagOf(config any, name string) reflect.StructTag {
 	return ""
 }
 
-func formatReferenceRow(s setting.Setting, tag reflect.StructTag) string {
-	// A default that is derived from other settings or from the machine is given in words.
-	usage, derived, isDerived := strings.Cut(s.Usage, " (default: ")
-	defaultValue := "`" + s.String() + "`"
+// derivedDefault introduces a default that depends on other settings or on the machine, at the end of a description.
+const derivedDefault = " (default: "
+
+// referenceDefault returns the default of a setting. plain is the measurement of a run without an experiment.
+func referenceDefault(s setting.Setting, plain *Measure) string {
+	_, derived, isDerived := strings.Cut(s.Usage, derivedDefault)
+	ofPlain, isMeasure := setting.Lookup(plain, s.Name)
 	switch {
 	case isDerived:
-		defaultValue = markUpCode(strings.TrimSuffix(derived, ")"))
+		return markUpCode(strings.TrimSuffix(derived, ")"))
+	case isMeasure && ofPlain.String() != s.String():
+		return fmt.Sprintf("`%s` for a single load, `%s` in an experiment file", ofPlain.String(), s.String())
 	case s.String() == "":
-		defaultValue = "none"
+		return "none"
 	}
+	return "`" + s.String() + "`"
+}
 
-	description := markUpValues(markUpCode(strings.ToUpper(usage[:1])+usage[1:]), s.Values)
-	sentences := []string{description}
-	if required := referenceRequirements(s); required != "" && !strings.Contains(description, required) {
-		sentences = append(sentences, "Requires "+required)
-	}
+var (
+	// sentencePattern captures the first sentence or clause of a description. It does not end within a quotation.
+	sentencePattern = regexp.MustCompile(`^((?:"[^"]*"|.)*?)(?:[.;:] |$)`)
+	zeroPattern     = regexp.MustCompile(` \(0: [^)]*\)`)
+)
+
+// summarize returns the first sentence of a description, and what it says about the value 0.
+func summarize(usage string) string {
+	usage, _, _ = strings.Cut(usage, derivedDefault)
+	sentence := sentencePattern.FindStringSubmatch(zeroPattern.ReplaceAllString(usage, ""))[1]
+	return strings.ToUpper(sentence[:1]) + sentence[1:] + zeroPattern.FindString(usage)
+}
+
+func formatReferenceRow(s setting.Setting, tag reflect.StructTag, defaultValue string) string {
+	sentences := []string{markUpCode(summarize(s.Usage))}
 	if s.Source != "" {
 		sentences = append(sentences, "Maps to "+markUpCode(s.Source))
 	}
@@ -184,27 +203,6 @@ func referenceValues(s setting.Setting, tag reflect.StructTag) string {
 	return text
 }
 
-// referenceRequirements says what a setting needs in order to have an effect.
-func referenceRequirements(s setting.Setting) string {
-	var all []string
-	if needs := s.Needs(); needs != "" {
-		prefix := ""
-		if other, values, hasValues := strings.Cut(needs, "="); hasValues {
-			prefix = other + "="
-			needs = values
-		}
-		all = append(all, "`"+prefix+strings.ReplaceAll(needs, ",", "` or `"+prefix)+"`")
-	}
-	r, hasCondition := requirementsOf(new(DefaultSettings(targets)).Spec())[s.When]
-	// The introduction says once that the settings of nodes don't apply to a running cluster.
-	_, isNodeSetting := setting.Lookup(new(node.Config), s.Name)
-	isGeneral := r.description == needsManagedNodes || isNodeSetting && r.description == needsManagedCluster
-	if hasCondition && !isGeneral {
-		all = append(all, markUpCode(strings.Replace(r.description, needsScans, "a workload with scans", 1)))
-	}
-	return strings.Join(all, " and ")
-}
-
 // codePattern matches quoted text, flags, name=value pairs, Go identifiers and hyphenated words.
 var codePattern = regexp.MustCompile(
 	`"[^"]+"|\B'[^']+'\B|--[a-z-]+|[a-z-]+=[a-z-]+|\b[a-z]+(?:\.[A-Z]\w+)+|[a-z]+(?:-[a-z]+)+`)
@@ -219,14 +217,4 @@ func markUpCode(text string) string {
 		}
 		return "`" + strings.Trim(match, `"'`) + "`"
 	})
-}
-
-// markUpValues puts a setting's values into backquotes where they begin a clause. Elsewhere, words
-// such as "stream" and "entry" have their ordinary meaning.
-func markUpValues(text string, values []string) string {
-	for _, value := range values {
-		pattern := regexp.MustCompile(`([:;.,] (?:and |but |Only )?|\) or |\()(` + regexp.QuoteMeta(value) + `)([ :)])`)
-		text = pattern.ReplaceAllString(text, "$1`$2`$3")
-	}
-	return text
 }

@@ -116,7 +116,7 @@ func (t *Trial) CatchesUpIdly() bool {
 }
 
 // maxUsableCores is about how many cores a real leader can keep busy before Raft's single goroutine is its
-// limit. "The simulated CPU" in docs/accuracy.md derives it from profiles.
+// limit. It follows from Amdahl's law, because that goroutine takes about an eighth of a leader's CPU time.
 const maxUsableCores = 8
 
 // IsOptimistic reports whether a metric is a rate, or the latency of an open loop, that a simulated CPU has limited

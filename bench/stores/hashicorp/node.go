@@ -98,7 +98,7 @@ func (n *Node) Put(_ context.Context, key, value []byte) error {
 // Get implements target.Node. It reads as Consul's consistent mode does: a barrier, once per term,
 // applies the writes of earlier leaders, and VerifyLeader checks that there is no later one. That check
 // also counts the responses to earlier heartbeats, so it can take less than a round trip, and is unsafe
-// with leadership transfers: see raftlab's findings/hashicorp-raft-verify-leader.sh.
+// with leadership transfers: see raftlab's docs/findings/hashicorp-raft-verify-leader.sh.
 func (n *Node) Get(_ context.Context, key []byte) (value []byte, found bool, err error) {
 	term := n.raft.CurrentTerm()
 	if n.readableTerm.Load() != term {

@@ -207,7 +207,7 @@ func checkProfileKind(e *experiment.Experiment, m *experiment.Matrix) error {
 	for _, v := range m.Measured() {
 		if v.Spec().IsExternal() {
 			return results.Usagef("profile-kind=%s has no effect with --endpoints, because raftbench does not know the "+
-				"servers' debug ports; fetch the profile from a debug port, as docs/profiling.md describes", kind)
+				"servers' debug ports; fetch the profile from /debug/pprof/ on a debug port", kind)
 		}
 	}
 	return nil

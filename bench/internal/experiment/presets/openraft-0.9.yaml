@@ -1,6 +1,6 @@
 # raftkv with the Raft loop and the limits of OpenRaft 0.9
 #
-# This is not the library itself; docs/accuracy.md compares the two. The paths below are in
+# This is not the library itself; docs/libraries.md says what it predicts. The paths below are in
 # openraft/src of version 0.9.25. These things differ:
 # - The CPU cost is raftkv's.
 # - In OpenRaft, an update of the commit index counts as the one append in flight, so a single client

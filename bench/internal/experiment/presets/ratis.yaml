@@ -1,6 +1,6 @@
 # raftkv with the Raft loop and the limits of Apache Ratis 3.3.0 over gRPC
 #
-# This is not the library itself; docs/libraries.md compares the two. The values are the defaults in
+# This is not the library itself; docs/libraries.md says what it predicts. The values are the defaults in
 # RaftServerConfigKeys and GrpcConfigKeys. These things differ:
 # - The CPU cost is raftkv's.
 # - Only node 1 leads as Ratis does, so the figures after a change of leader do not apply.

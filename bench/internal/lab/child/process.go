@@ -109,7 +109,7 @@ func readMetric(name string) int64 {
 }
 
 // cpuTime avoids CLOCK_PROCESS_CPUTIME_ID, which Linux advances only with the scheduler's ticks while the
-// process has a CPU timer or a CPU limit; see findings/pprof-cpu-clock.sh.
+// process has a CPU timer or a CPU limit; see docs/findings/pprof-cpu-clock.sh.
 func cpuTime() time.Duration {
 	var usage syscall.Rusage
 	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage) // it fails only for invalid arguments

@@ -6,7 +6,7 @@
 //			run.json                 the [results.Run]; every report is computed from this file
 //			batches.jsonl            the trials that run.json lacks, if the run is in progress or was killed
 //			results.txt              the same trials in the format of benchstat
-//			histograms/, pprof/      what single trials have saved; docs/reports.md lists all files
+//			histograms/, pprof/      what single trials have saved; docs/benchmarks.md lists all files
 //		2026-01-31-overview-9a2e/
 //			.overview                the plan of an overview, whose parts are runs of their own
 //			batching/run.json

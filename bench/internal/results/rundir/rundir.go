@@ -15,7 +15,7 @@ import (
 	"raftlab/bench/internal/results"
 )
 
-// The names of files in a run directory. docs/reports.md describes their content.
+// The names of files in a run directory. docs/benchmarks.md describes their content.
 const (
 	// RunFile holds the Run as JSON.
 	RunFile = "run.json"
