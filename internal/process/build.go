@@ -2,12 +2,21 @@ package process
 
 import (
 	"cmp"
+	"reflect"
+	"regexp"
 	"runtime"
 	"runtime/debug"
+	"strings"
 )
 
 // Version is the version of raftlab. It must match the first entry of CHANGELOG.md.
 const Version = "0.10.0"
+
+// Module is the path of raftlab's Go module in this build, even if another module imports it.
+var Module = strings.TrimSuffix(reflect.TypeFor[Build]().PkgPath(), "/internal/process")
+
+// pseudoVersionPrefix matches what precedes the commit in the version of a module that has no tag.
+var pseudoVersionPrefix = regexp.MustCompile(`^v.*\d{14}-`)
 
 // commit and dirty are set by -ldflags -X in the Makefile, because the build may run without
 // -buildvcs.
@@ -16,7 +25,7 @@ var commit, dirty string
 // Build identifies the source of a program.
 type Build struct {
 	Version string `json:"version"` // such as 0.1.0
-	Commit  string `json:"commit"`  // full or abbreviated hash, or "unknown"
+	Commit  string `json:"commit"`  // full or abbreviated hash, tag, or "unknown"
 	Dirty   string `json:"dirty"`   // true, false or unknown
 	Go      string `json:"go"`      // such as go1.26.8
 }
@@ -30,7 +39,7 @@ func CurrentBuild() Build {
 // resolveBuild prefers the values set by the linker to those recorded by the toolchain.
 func resolveBuild(commit, dirty string, info *debug.BuildInfo) Build {
 	// If another module imports raftlab, its commit says nothing about this code.
-	if commit == "" && info != nil && info.Main.Path == "raftlab" {
+	if commit == "" && info != nil && info.Main.Path == Module {
 		commit, dirty = versionControl(info)
 	}
 	return Build{
@@ -55,6 +64,9 @@ func MainRevision() string {
 
 // versionControl returns what the toolchain has recorded about the main module, or empty strings.
 func versionControl(info *debug.BuildInfo) (commit, dirty string) {
+	if info.Main.Sum != "" { // go install has downloaded it, without its repository
+		return pseudoVersionPrefix.ReplaceAllString(info.Main.Version, ""), "false"
+	}
 	for _, s := range info.Settings {
 		switch s.Key {
 		case "vcs.revision":
@@ -91,5 +103,5 @@ func (b Build) Label() string {
 // String returns the revision and the Go version, by which a run identifies the build of a server.
 func (b Build) String() string { return b.Revision() + " " + b.Go }
 
-// Matches reports whether two programs were built from the same source.
-func (b Build) Matches(other Build) bool { return b.Commit == other.Commit && b.Dirty == other.Dirty }
+// Matches reports whether two programs were built from the same source. Only make abbreviates the commit.
+func (b Build) Matches(other Build) bool { return b.Revision() == other.Revision() }

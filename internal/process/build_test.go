@@ -19,9 +19,20 @@ func TestVersionMatchesChangelog(t *testing.T) {
 	assert.Equal(t, Version, string(release[1]))
 }
 
+func TestModuleMatchesGoMod(t *testing.T) {
+	goMod, err := os.ReadFile("../../go.mod")
+	require.NoError(t, err)
+	assert.Contains(t, string(goMod), "module "+Module+"\n")
+}
+
 func TestResolveBuild(t *testing.T) {
+	defer func(module string) { Module = module }(Module)
+	Module = "example.com/renamed"
+	downloaded := func(path, version string) *debug.BuildInfo {
+		return &debug.BuildInfo{Main: debug.Module{Path: path, Version: version, Sum: "h1:x"}}
+	}
 	vcs := []debug.BuildSetting{{Key: "vcs.revision", Value: "abc"}, {Key: "vcs.modified", Value: "true"}}
-	built := &debug.BuildInfo{Main: debug.Module{Path: "raftlab"}, Settings: vcs}
+	built := &debug.BuildInfo{Main: debug.Module{Path: Module}, Settings: vcs}
 	for _, test := range []struct {
 		commit, dirty string
 		info          *debug.BuildInfo
@@ -33,11 +44,22 @@ func TestResolveBuild(t *testing.T) {
 		{"", "", built, "abc-dirty", "true"},
 		{"", "", &debug.BuildInfo{Main: debug.Module{Path: "mybench"}, Settings: vcs}, "unknown", "unknown"},
 		{"", "", nil, "unknown", "unknown"},
+		{"", "", downloaded(Module, "v1.2.3"), "v1.2.3", "false"},
+		{"", "", downloaded(Module, "v0.0.0-20260131120000-0123456789ab"), "0123456789ab", "false"},
+		{"", "", downloaded(Module, "v1.2.4-0.20260131120000-0123456789ab"), "0123456789ab", "false"},
+		{"", "", downloaded("example.com/mybench", "v1.2.3"), "unknown", "unknown"},
 	} {
 		v := resolveBuild(test.commit, test.dirty, test.info)
 		require.Equal(t, test.want, v.Revision(), "stamped %q %q: %+v", test.commit, test.dirty, v)
 		require.Equal(t, test.wantDirty, v.Dirty, "stamped %q %q: %+v", test.commit, test.dirty, v)
 	}
+}
+
+func TestMatches(t *testing.T) {
+	made := Build{Commit: "0123456789ab", Dirty: "false"}
+	assert.True(t, made.Matches(Build{Commit: "0123456789abcdef", Dirty: "false"}), "go install records the full hash")
+	assert.False(t, made.Matches(Build{Commit: "0123456789ab", Dirty: "true"}))
+	assert.False(t, made.Matches(Build{Commit: "ba9876543210", Dirty: "false"}))
 }
 
 func TestLabel(t *testing.T) {

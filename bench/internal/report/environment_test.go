@@ -25,6 +25,7 @@ func TestFormatBuild(t *testing.T) {
 	for want, env := range map[string]results.Environment{
 		"raftlab 1.2.3 (0123456)": {Version: "1.2.3", Commit: "0123456", ServerInfo: "etcd 3.6.5"},
 		"raftlab 1.0.0 (89abcde)": {Version: "1.2.3", ServerVersion: "1.0.0", ServerInfo: "89abcde go1.26"},
+		"raftlab 1.0.0 (v1.0.0)":  {Version: "1.2.3", ServerVersion: "1.0.0", ServerInfo: "v1.0.0 go1.26"},
 		"raftlab 1.2.3":           {Version: "1.2.3", Commit: "unknown"}, // a user's own program
 		"raftlab 0123456":         {Commit: "0123456"},                   // a run that recorded no version
 	} {

@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	build "raftlab/internal/process"
 )
 
 // This file tells from the stacks of a bubble why its clock stands still.
@@ -22,10 +24,11 @@ var (
 	callPattern = regexp.MustCompile(`(?m)^(\S+)\(.*\)\n\t(.+:\d+)`)
 	// plumbingPattern matches the functions below and above the code of a node.
 	plumbingPattern = regexp.MustCompile(
-		`^((runtime|sync|context|time|net|os|syscall|io|bufio|testing)[./]|internal/|raftlab/internal/|` +
-			`raftlab/bench/(cluster|internal/driver|internal/lab/child)\.)`)
+		`^((runtime|sync|context|time|net|os|syscall|io|bufio|testing)[./]|internal/|` +
+			regexp.QuoteMeta(build.Module) + `/(internal/|bench/(cluster|internal/driver|internal/lab/child)\.))`)
 	// slowCallPattern matches the functions that take virtual time, and captures their names.
-	slowCallPattern = regexp.MustCompile(`^(?:time|raftlab/internal/host\.\(\*\w+\))\.(Sync|Dial|Write|Sleep)$`)
+	slowCallPattern = regexp.MustCompile(
+		`^(?:time|` + regexp.QuoteMeta(build.Module) + `/internal/host\.\(\*\w+\))\.(Sync|Dial|Write|Sleep)$`)
 )
 
 // call is a frame of a stack.

@@ -9,10 +9,12 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/google/pprof/profile"
 
 	"raftlab/bench/internal/results"
+	"raftlab/internal/process"
 )
 
 const (
@@ -108,9 +110,14 @@ func stackOf(sample *profile.Sample) []string {
 	var stack []string
 	for _, location := range sample.Location {
 		for _, line := range location.Line {
-			if line.Function != nil {
-				stack = append(stack, line.Function.Name)
+			if line.Function == nil {
+				continue
 			}
+			name := line.Function.Name
+			if rest, ok := strings.CutPrefix(name, process.Module+"/"); ok {
+				name = own + "/" + rest
+			}
+			stack = append(stack, name)
 		}
 	}
 	return stack

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/results"
+	"raftlab/internal/process"
 )
 
 // newProfile returns a profile of two seconds with one sample for each stack. A stack lists its
@@ -54,7 +55,7 @@ func TestSummarize(t *testing.T) {
 }
 
 func TestLayers(t *testing.T) {
-	const handler = " raftlab/kv/internal/kvservice.(*Service).Put google.golang.org/grpc.(*Server).handleStream"
+	const handler = " " + own + "/kv/internal/kvservice.(*Service).Put google.golang.org/grpc.(*Server).handleStream"
 	const library = " github.com/hashicorp/raft.(*Raft).runFSM"
 	for stack, want := range map[string]results.Layer{
 		"runtime.memmove" + handler:                               results.LayerStore,
@@ -62,7 +63,7 @@ func TestLayers(t *testing.T) {
 		"runtime.futex runtime.chansend" + handler:                results.LayerScheduler,
 		"runtime.mallocgc runtime.blockevent" + handler:           results.LayerProfiler,
 		"go.etcd.io/raft/v3.(*raft).Step" + handler:               results.LayerRaft,
-		"raftlab/kv/internal/replica.(*Replica).run" + handler:    results.LayerRaft,
+		own + "/kv/internal/replica.(*Replica).run" + handler:     results.LayerRaft,
 		"syscall.write crypto/tls.(*Conn).Write" + handler:        results.LayerSyscalls,
 		"crypto/aes.encrypt crypto/tls.(*Conn).Write" + handler:   results.LayerTLS,
 		"golang.org/x/net/http2/hpack.(*Decoder).Write" + handler: results.LayerGRPC,
@@ -72,13 +73,28 @@ func TestLayers(t *testing.T) {
 		"github.com/acme/kv/fsm.Apply" + library:                  results.LayerUser,
 		"main.apply[go.shape.*go.etcd.io/raft/v3.T]" + library:    results.LayerUser,
 		"syscall.write example.com/ours.Apply" + library:          results.LayerSyscalls,
-		"raftlab/bench/stores/hashicorp.(*store).Apply" + library: results.LayerStore,
+		own + "/bench/stores/hashicorp.(*store).Apply" + library:  results.LayerStore,
 		"aeshashbody type:.eq.example.com/ours.T" + library:       results.LayerRaft,
 		"slices.Sort[example.com/ours.T]" + library:               results.LayerRaft,
 		"github.com/armon/go-metrics.Set" + library + " main.run": results.LayerRaft,
 	} {
 		assert.Equal(t, want, layerOf(strings.Fields(stack)), stack)
 	}
+}
+
+// A build under another module path gives the same summary, also for a profile from before the change.
+func TestRenamedModule(t *testing.T) {
+	summarize := func(module string) *results.CPUProfile {
+		return newProfile(t, module+"/transport.send", module+"/kv.Apply", "github.com/acme/store.Apply").Summarize()
+	}
+	want := summarize(process.Module)
+	require.Equal(t,
+		map[results.Layer]int64{results.LayerTransport: 1, results.LayerStore: 1, results.LayerUser: 1}, want.Layers)
+
+	defer func(module string) { process.Module = module }(process.Module)
+	process.Module = "github.com/acme/lab"
+	assert.Equal(t, want, summarize(process.Module))
+	assert.Equal(t, want, summarize("raftlab"))
 }
 
 // The scaled profile has the right total even if each sample shrinks to less than a nanosecond.

@@ -7,6 +7,10 @@ import (
 	"raftlab/bench/internal/results"
 )
 
+// own stands for the path of raftlab's module in the names of functions, whatever that path is in a build. Runs thus
+// remain comparable if the module is renamed. It is recorded in run.json, so it must not change.
+const own = "raftlab"
+
 // layerRule assigns the functions whose names start with one of the prefixes to a layer.
 type layerRule struct {
 	layer    results.Layer
@@ -40,16 +44,16 @@ var innermostRules = []layerRule{
 	{layer: results.LayerTLS, prefixes: []string{"crypto/tls."}},
 	{layer: results.LayerCompression, prefixes: []string{"compress/", "github.com/klauspost/compress"}},
 	{layer: results.LayerGRPC, prefixes: []string{
-		"google.golang.org/grpc", "google.golang.org/protobuf", "golang.org/x/net/http2", "raftlab/proto/",
+		"google.golang.org/grpc", "google.golang.org/protobuf", "golang.org/x/net/http2", own + "/proto/",
 	}},
-	{layer: results.LayerTransport, prefixes: []string{"raftlab/transport"}},
+	{layer: results.LayerTransport, prefixes: []string{own + "/transport"}},
 	{layer: results.LayerRaft, prefixes: []string{
 		"go.etcd.io/raft", "github.com/hashicorp/raft", "github.com/lni/dragonboat",
-		"raftlab/kv/internal/replica.", "raftlab/kv/internal/storage.",
+		own + "/kv/internal/replica.", own + "/kv/internal/storage.",
 	}},
-	{layer: results.LayerGenerator, prefixes: []string{"raftlab/bench/internal/", "raftlab/kv/client."}},
+	{layer: results.LayerGenerator, prefixes: []string{own + "/bench/internal/", own + "/kv/client."}},
 	{layer: results.LayerStore, prefixes: []string{
-		"raftlab/kv", "raftlab/bench/stores/", "go.etcd.io/", "github.com/nats-io/",
+		own + "/kv", own + "/bench/stores/", "go.etcd.io/", "github.com/nats-io/",
 	}},
 }
 

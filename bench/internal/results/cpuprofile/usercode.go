@@ -16,8 +16,8 @@ var (
 		runtime slices sort strconv strings structs sync syscall testing text time unicode unique unsafe vendor
 		weak`)
 	// dependencyRoots has the first elements of the import paths of this module and its dependencies.
-	dependencyRoots = strings.Fields(`
-		raftlab connectrpc.com go.etcd.io go.opentelemetry.io go.uber.org go.yaml.in golang.org gonum.org
+	dependencyRoots = strings.Fields(own + `
+		connectrpc.com go.etcd.io go.opentelemetry.io go.uber.org go.yaml.in golang.org gonum.org
 		google.golang.org gopkg.in k8s.io pgregory.net sigs.k8s.io`)
 	// dependencyOwners has the second elements of those that begin with github.com.
 	dependencyOwners = strings.Fields(`

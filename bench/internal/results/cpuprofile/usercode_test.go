@@ -9,6 +9,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"raftlab/internal/process"
 )
 
 func TestStandardLibraryIsNotUserCode(t *testing.T) {
@@ -27,7 +29,9 @@ func TestDependenciesAreNotUserCode(t *testing.T) {
 		modules := requirement.FindAllStringSubmatch(string(content), -1)
 		require.NotEmpty(t, modules)
 		for _, module := range modules {
-			assert.False(t, isUserCode(module[1]+"/p.F"), "dependencyRoots or dependencyOwners lacks %s", module[1])
+			if module[1] != process.Module {
+				assert.False(t, isUserCode(module[1]+"/p.F"), "dependencyRoots or dependencyOwners lacks %s", module[1])
+			}
 		}
 	}
 }
