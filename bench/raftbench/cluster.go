@@ -74,7 +74,7 @@ func newClusterCommand(targets *driver.Registry) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "cluster",
 		Short: "Run a three-node cluster on this host until Ctrl-C",
-		Long: `Run a three-node cluster on this host until Ctrl-C. This is what "make cluster" runs. ` +
+		Long: "Run a three-node cluster on this host until Ctrl-C. " +
 			"The cluster is for tests: its data and logs are deleted when it stops.\n\n" +
 			"Each node is a process. If you kill one, the others keep running. " +
 			"A flag such as --link-delay@3 or --disk-delay@1+2 applies only to the nodes that it names. " +
@@ -151,7 +151,7 @@ func runCluster(cmd *cobra.Command, cfg cluster.Config, presets experiment.Prese
 	}
 	defer func() { err = errors.Join(err, c.Close()) }()
 
-	printCluster(cmd.OutOrStdout(), c, programPath(cmd), files)
+	printCluster(cmd.OutOrStdout(), c, cmd.Root().Annotations[programPath], files)
 	return watchNodes(cmd.Context(), c, cmd.ErrOrStderr())
 }
 
@@ -202,7 +202,7 @@ In another shell:
     %s run --endpoints %s
 
 Ctrl-C stops the nodes, and deletes their data and logs.
-`, details.String(), variables, printable.ShellQuote(raftkv), printable.ShellQuote(program), endpoints)
+`, details.String(), variables, printable.ShellPath(raftkv), printable.ShellPath(program), endpoints)
 }
 
 // watchNodes reports each node that exits. It returns nil once ctx is done, and an error if no node

@@ -38,6 +38,28 @@ func exampleCommands(cmd *cobra.Command) [][]string {
 	return commands
 }
 
+// The program need not be on PATH, and the name of the user stays out of what a run records.
+func TestPrintedCommandsBeginWithThePathOfTheProgram(t *testing.T) {
+	t.Setenv("HOME", "/home/ann")
+	for path, want := range map[string]string{
+		"raftbench":                  "raftbench",
+		"bin/raftbench":              "bin/raftbench",
+		"/opt/my lab/raftbench":      "'/opt/my lab/raftbench'",
+		"/home/ann/my lab/raftbench": "~/'my lab/raftbench'",
+	} {
+		var out strings.Builder
+		Run(t.Context(), []string{path, "run", "--xyzzy"}, &out, &out)
+		assert.Equal(t, "raftbench: unknown flag --xyzzy; see "+want+" run --help\n", out.String())
+
+		Run(t.Context(), []string{path, "overview", "-h"}, &out, &out)
+		assert.Contains(t, out.String(), "\n  "+want+" overview\n")
+		assert.Contains(t, out.String(), `Use "`+want+` help overview"`)
+
+		request := new(runFlags).newRequest(newRootCommand(path, withLibraries()), "quick")
+		assert.Equal(t, want+" run quick", request.String())
+	}
+}
+
 func TestEveryCommandHasHelp(t *testing.T) {
 	root := newRootCommand("mybench", withLibraries())
 	for _, cmd := range slices.Concat(root.Commands(), []*cobra.Command{root}) {

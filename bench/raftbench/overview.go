@@ -35,8 +35,7 @@ func newOverviewCommand(targets *driver.Registry) *cobra.Command {
 		Use:   "overview",
 		Short: "Measure throughput, latency, batching and chunking",
 		Long: "Measure throughput, latency, batching and chunking, in under three minutes.\n\n" +
-			`This is what "make bench" runs. It prints the result of each part ` +
-			"as soon as the part ends, and writes one HTML report with charts and CPU " +
+			"It prints the result of each part as soon as the part ends, and writes one HTML report with charts and CPU " +
 			`profiles. Settings apply to all parts, and a part that they make pointless is skipped. ` +
 			`The defaults below hold where a part does not choose a value. For the exit codes, see "help run".`,
 		Example: `  # Measure this machine.
@@ -178,8 +177,8 @@ func (f *runFlags) planOverview(cmd *cobra.Command) (parts []plannedPart, plan [
 		case err != nil:
 			skipped = err.Error()
 		case x.experiment.BrokenAssumption() != "":
-			skipped = fmt.Sprintf(`it has its own conditions; to change %s, use "raftbench run %s"`,
-				x.experiment.BrokenAssumption(), part.Experiment)
+			skipped = fmt.Sprintf(`it has its own conditions; to change %s, use "%s run %s"`,
+				x.experiment.BrokenAssumption(), cmd.Root().DisplayName(), part.Experiment)
 		}
 
 		plan = append(plan, rundir.OverviewPart{Dir: part.ID, Skipped: skipped})

@@ -75,7 +75,7 @@ func (f settingFlag) Set(text string) error {
 		return fmt.Errorf("--%s requires the value true or false", name)
 	case isList && f.cmd.Flags().Lookup("vary") == nil:
 		return fmt.Errorf("%s takes one value for --%s, not %d; to compare them, use: %s run --%[2]s %[5]s",
-			f.cmd.Name(), name, len(values), f.cmd.Root().Name(), printable.ShellQuote(text))
+			f.cmd.Name(), name, len(values), f.cmd.Root().DisplayName(), printable.ShellQuote(text))
 	}
 	return f.add(request.Setting{Key: name, Values: values, Varies: isList, HasFlag: true})
 }

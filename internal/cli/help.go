@@ -96,7 +96,8 @@ func formatHelp(cmd *cobra.Command, width int, isShort bool) string {
 
 	switch {
 	case isShort:
-		program, command, _ := strings.Cut(cmd.CommandPath(), " ")
+		program := cmd.Root().DisplayName()
+		command := strings.TrimSpace(strings.TrimPrefix(cmd.CommandPath(), program))
 		hint := fmt.Sprintf(`Use "%s help %s" for the full description of the command and its flags.`, program, command)
 		b.WriteString("\n" + wrapLine("", hint, width))
 	case cmd.HasAvailableSubCommands():

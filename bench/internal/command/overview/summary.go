@@ -21,7 +21,7 @@ const ownLoadArgs = "run --preset three-zones --storage wal --disk-delay 10ms -c
 
 // summarySection has the [Overview.Summary], and the command to try next.
 func summarySection(o *Overview) doc.Section {
-	program := printable.ShellQuote(cmp.Or(o.Reports()[0].Run.Request.Program, "raftbench"))
+	program := printable.ShellPath(cmp.Or(o.Reports()[0].Run.Request.Program, "raftbench"))
 	return doc.Section{ID: "summary", Title: "Summary", Blocks: []doc.Block{
 		o.Summary(""),
 		doc.Section{Blocks: []doc.Block{

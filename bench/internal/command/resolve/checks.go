@@ -143,7 +143,8 @@ func (r *resolver) checkKubernetes(m *experiment.Matrix) error {
 		return results.Usagef("topology=kubernetes cannot be compared with other topologies in one run, " +
 			"because its load comes from a different machine")
 	case onKubernetes > 0 && r.Image == "":
-		return results.Usagef(`topology=kubernetes requires --image; build one with "make image PUSH=REF"`)
+		return results.Usagef(
+			`topology=kubernetes requires --image; build one with "make image PUSH=REF" in raftlab's source`)
 	case onKubernetes == 0 && r.Image != "":
 		return results.Usagef("--image %s requires --set topology=kubernetes", r.Image)
 	}

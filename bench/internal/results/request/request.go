@@ -23,7 +23,7 @@ import (
 //
 // The methods that return a changed request do not modify the original, with which it may share memory.
 type Request struct {
-	// Program is the name by which raftbench was started, such as bin/raftbench.
+	// Program is the name by which raftbench was started, such as bin/raftbench or ~/go/bin/raftbench.
 	Program string `json:"program"`
 	// Experiment is the name of a built-in experiment or the path of a file. It is empty for the plain load.
 	Experiment string `json:"experiment,omitempty"`
@@ -257,5 +257,6 @@ func (r Request) String() string {
 	for i, word := range words {
 		words[i] = printable.ShellQuote(word)
 	}
+	words[0] = printable.ShellPath(r.Program)
 	return strings.Join(words, " ")
 }
