@@ -110,14 +110,9 @@ func stackOf(sample *profile.Sample) []string {
 	var stack []string
 	for _, location := range sample.Location {
 		for _, line := range location.Line {
-			if line.Function == nil {
-				continue
+			if line.Function != nil {
+				stack = append(stack, strings.ReplaceAll(line.Function.Name, process.Module+"/", own+"/"))
 			}
-			name := line.Function.Name
-			if rest, ok := strings.CutPrefix(name, process.Module+"/"); ok {
-				name = own + "/" + rest
-			}
-			stack = append(stack, name)
 		}
 	}
 	return stack

@@ -85,7 +85,8 @@ func TestLayers(t *testing.T) {
 // A build under another module path gives the same summary, also for a profile from before the change.
 func TestRenamedModule(t *testing.T) {
 	summarize := func(module string) *results.CPUProfile {
-		return newProfile(t, module+"/transport.send", module+"/kv.Apply", "github.com/acme/store.Apply").Summarize()
+		generic := module + "/transport.send[*" + module + "/kv.Entry]"
+		return newProfile(t, generic, module+"/kv.Apply", "github.com/acme/store.Apply").Summarize()
 	}
 	want := summarize(process.Module)
 	require.Equal(t,
