@@ -11,6 +11,7 @@ import (
 	"raftlab/bench/internal/report/plot"
 	"raftlab/bench/internal/report/profiles"
 	"raftlab/bench/internal/report/tables"
+	"raftlab/internal/xslices"
 )
 
 // Limits of the brief report. The page has everything.
@@ -20,13 +21,12 @@ const (
 )
 
 // Sections returns the sections about a run, from which other documents can select.
-func Sections(r *report.Report) []doc.Section { return runSections(r, 1) }
+func Sections(r *report.Report) []doc.Section { return runSections(r, 1, maxTableRows) }
 
 // runSections lists the sections about one of numRuns runs, in the order of every format. Each
 // function decides through doc.Detail where its section appears, and returns an empty one if it has
 // nothing to say.
-func runSections(r *report.Report, numRuns int) []doc.Section {
-	maxRows := maxTableRows / numRuns
+func runSections(r *report.Report, numRuns, maxRows int) []doc.Section {
 	details := []doc.Section{plot.SequenceSection(r), latencySection(r)}
 	if r.Findings.Chart != nil { // the curve that the run asks for precedes the diagram
 		slices.Reverse(details)
@@ -46,6 +46,15 @@ func runSections(r *report.Report, numRuns int) []doc.Section {
 			profiles.Section(r),
 		},
 	)
+}
+
+// rowsFor returns how many rows one of several runs gets in the brief report: an equal share, or what the others leave.
+func rowsFor(r *report.Report, reports []*report.Report) int {
+	left := maxTableRows
+	for _, other := range xslices.Without(reports, r) {
+		left -= len(other.Run.MeasuredVariants())
+	}
+	return max(left, maxTableRows/len(reports))
 }
 
 // variantsSection has the tables of variants. The brief report has their conditions above them.
@@ -101,7 +110,7 @@ func Digest(reports ...*report.Report) doc.Document {
 		if r.Findings.Figures != nil {
 			blocks = append(LoadConditions(r), doc.Blocks(figuresSections(r))...)
 		} else {
-			blocks = doc.Blocks(runSections(r, len(reports)))
+			blocks = doc.Blocks(runSections(r, len(reports), rowsFor(r, reports)))
 		}
 		d.Sections = append(d.Sections, doc.Section{Title: title, Blocks: blocks})
 	}

@@ -8,12 +8,14 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/page"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/warning"
 	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/testsupport/golden"
 	"raftlab/bench/internal/testsupport/reporttest"
+	"raftlab/bench/internal/testsupport/runtest"
 )
 
 // The reason for withholding a verdict is given once, and other warnings remain.
@@ -103,4 +105,19 @@ func TestBriefReportIsAbridged(t *testing.T) {
 	outputs := reporttest.RenderBoth(t, r)
 	assert.Contains(t, outputs["text"], "! failure 4 ! The HTML report has 2 more failures.")
 	assert.Contains(t, outputs["HTML"], "<li>failure 6</li>")
+}
+
+// make compare has one large run and two small ones, and must show every store.
+func TestLargeRunGetsTheRowsThatOthersLeave(t *testing.T) {
+	withVariants := func(n int) *report.Report {
+		b := runtest.NewBuilder(1, results.ExperimentInfo{Axes: []string{"batch-count"}, Repetitions: 4, DurationS: 1})
+		for i := 1; i <= n; i++ {
+			b.AddMeasured(1e6/float64(i*i), 1e6, fmt.Sprint("batch-count=", i)).Baseline = i == 1
+		}
+		b.AddTrials()
+		return reporttest.NewReport(b.Run)
+	}
+	const abridged = "Only baselines"
+	assert.NotContains(t, page.Digest(withVariants(23), withVariants(3), withVariants(4)).Text(), abridged)
+	assert.Equal(t, 1, strings.Count(page.Digest(withVariants(24), withVariants(3), withVariants(4)).Text(), abridged))
 }
