@@ -27,7 +27,7 @@ const CounterPacedChunks = "chunk_entries_proposed"
 var evidenceByCounter = map[string]Evidence{
 	CounterCommands:                {Observed: "nothing was written"},
 	CounterReads:                   {Observed: "nothing was read"},
-	CounterElections:               {Observed: "there was no election", IsRequired: true},
+	CounterElections:               {Observed: "there was no election"},
 	"snapshot_rate_reached":        {Observed: "no snapshot had to wait"},
 	"inflight_read_rounds_reached": {Observed: "no read had to wait for a round in flight"},
 	"grpc_window_reached": {

@@ -45,8 +45,8 @@ type Settings struct {
 
 	Tick         time.Duration `setting:"tick" role:"guarantee" default:"100ms" min:"1ms" max:"1s" usage:"length of a tick, which is also the interval between heartbeats" source:"raft.Node.Tick"`
 	ElectionTick int           `setting:"ElectionTick" aliases:"election-tick,election-ticks" role:"guarantee" default:"10" min:"2" usage:"minimum number of ticks without contact with the leader before a follower starts an election" source:"raft.Config.ElectionTick"`
-	PreVote      bool          `setting:"PreVote" aliases:"pre-vote" role:"tuning" default:"false" evidence:"elections_won" usage:"raise the term only if a quorum would grant its votes, so that a returning node does not depose the leader" source:"raft.Config.PreVote"`
-	CheckQuorum  bool          `setting:"CheckQuorum" aliases:"check-quorum" role:"tuning" default:"false" evidence:"elections_won" usage:"a leader steps down if it has not heard from a quorum, and a follower refuses its vote while it hears from a leader" source:"raft.Config.CheckQuorum"`
+	PreVote      bool          `setting:"PreVote" aliases:"pre-vote" role:"tuning" default:"false" usage:"raise the term only if a quorum would grant its votes, so that a returning node does not depose the leader" source:"raft.Config.PreVote"`
+	CheckQuorum  bool          `setting:"CheckQuorum" aliases:"check-quorum" role:"tuning" default:"false" usage:"a leader steps down if it has not heard from a quorum, and a follower refuses its vote while it hears from a leader" source:"raft.Config.CheckQuorum"`
 
 	SnapshotCount  int `setting:"snapshot-count" role:"tuning" default:"10000" min:"1" usage:"number of entries between snapshots" source:"raft.MemoryStorage.CreateSnapshot"`
 	CatchUpEntries int `setting:"snapshot-catchup-entries" role:"tuning" default:"10000" usage:"number of entries that stay in the log after a snapshot; a follower that needs older ones gets the snapshot" source:"raft.MemoryStorage.Compact"`
