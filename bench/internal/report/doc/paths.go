@@ -13,6 +13,9 @@ import (
 var absolutePath = regexp.MustCompile("(?m)(^|[\\s=,;('\"`>]|file://)" +
 	`((?:\\?~|/[\pL\d_\\-]+)(?:/[\pL\d_.+@\\-]+)+)`)
 
+// quotedProgram matches the start of a command whose program has a path that needs quotes, and captures its name.
+var quotedProgram = regexp.MustCompile(`(?:~/'|'/)[^'\n]*/([\w.-]+)' run\b`)
+
 // pathShortener returns a function that replaces each absolute path in a text with its last elements: as few as tell
 // it from the other paths in context. Paths get into a report through settings such as server-bin, through the
 // command line, and through the errors of other programs.
@@ -37,6 +40,7 @@ func pathShortener(context string) func(text string) string {
 		return strings.Join(elements[1:], "/")
 	}
 	return func(text string) string {
+		text = quotedProgram.ReplaceAllString(text, "$1 run")
 		var out strings.Builder
 		end := 0
 		for _, match := range absolutePath.FindAllStringSubmatchIndex(text, -1) {

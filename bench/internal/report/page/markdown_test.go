@@ -77,7 +77,10 @@ func TestMarkdownHasNoLocalPaths(t *testing.T) {
 		assert.NotContains(t, output, r.Dir)
 		assert.Contains(t, output, "Is old/raftkv slower than new/raftkv?")
 	}
-	assert.Contains(t, text, "- Reproduce with: `raftbench run storage ")
+	for _, program := range []string{"/opt/raftbench", "~/go/bin/raftbench", "~/my tools/raftbench", "/a b/raftbench"} {
+		r.Run.Request.Program = program
+		assert.Contains(t, page.Markdown(r).Markdown(nil), "- Reproduce with: `raftbench run storage ", program)
+	}
 }
 
 func TestMarkdownLeavesNothingOut(t *testing.T) {
