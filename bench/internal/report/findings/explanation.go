@@ -45,9 +45,14 @@ func OfExplanation(r *report.Report) report.Findings {
 	} else {
 		f = ofConfirmation(r)
 	}
+	f.OnlyChanges = r.Run.HasSmallStore()
+	if f.OnlyChanges && len(r.Run.MeasuredVariants()) == 1 {
+		f.Tables = nil
+	}
 	gaps := describeGaps(r)
 	f.ArithmeticNotes = append(arithmeticNotes(r.Run), gaps...)
 	f.Sections = []doc.Section{
+		{Blocks: doc.Paragraphs(describeSmallStore(r.Run))},
 		ArithmeticSection(r.Run),
 		{Detail: doc.Brief, Blocks: doc.Paragraphs(gaps...)},
 		{Detail: doc.Brief, Blocks: []doc.Block{singleTrialsTable(r, maxBriefSingleTrials)}},
@@ -108,6 +113,8 @@ func explain(r *report.Report, result *answer.Result) []string {
 		sentences = slices.Concat(sentences, []string{concludeExplanation(r, result)},
 			optionNotes(r, helpfulSettings(r, result)...),
 			[]string{offerTimeout(r, result), describeCPU(r), advice.ExplainSnapshots(r, *result)})
+	case r.Run.HasSmallStore() && result.Kind == answer.SingleVariant: // the first round of a screening
+		return []string{concludeUnconfirmed(r.Run)}
 	default:
 		return conclude(r, result)
 	}
@@ -376,22 +383,27 @@ func arrangeChanges(r *report.Report, result *answer.Result, t *report.Table) {
 	slices.SortStableFunc(t.Rows, func(a, b report.Row) int {
 		return cmp.Or(cmp.Compare(kindOf(a), kindOf(b)), cmp.Compare(speedup(b), speedup(a)))
 	})
-	t.VerdictHeading, t.Notes = "", append(describeOtherAttempts(r, result), describeShortcuts(r)...)
+	t.VerdictHeading, t.Notes = "", append(describeOtherAttempts(r, result), describeShortWindows(r)...)
 }
 
-// describeShortcuts says where the trials have done less than the user asked for.
-func describeShortcuts(r *report.Report) []string {
+// describeSmallStore says which trials have had fewer keys than the user asked for, or returns "".
+func describeSmallStore(run *results.Run) string {
+	keys := run.Experiment.Explanation.ScreeningKeys
+	store := "a small store of " + humanize.Integer(uint64(keys)) + " keys"
+	switch {
+	case keys == 0:
+		return ""
+	case run.HasSmallStore():
+		return "The trials used " + store + ", so their absolute figures are withheld. " +
+			"To measure those, replace --explain with --topology simulated."
+	}
+	return "The screening used " + store + ", and the confirmation all keys."
+}
+
+// describeShortWindows says if the trials have ended before the window that the user asked for.
+func describeShortWindows(r *report.Report) []string {
 	var notes []string
 	e := r.Run.Experiment.Explanation
-	if keys := e.ScreeningKeys; keys > 0 {
-		store := "a small store of " + humanize.Integer(uint64(keys)) + " keys"
-		if r.Run.HasSmallStore() {
-			notes = append(notes,
-				"The trials used "+store+", so only changes are shown. For absolute figures, omit --explain.")
-		} else {
-			notes = append(notes, "The screening used "+store+", and the confirmation all keys.")
-		}
-	}
 	endsSooner := func(v results.Variant) bool {
 		var windows []float64
 		for _, t := range r.Run.TrialsOf(v.ID, results.TrialMeasured) {

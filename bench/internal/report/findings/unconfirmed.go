@@ -55,6 +55,9 @@ func singleTrialsTable(r *report.Report, maxRows int) doc.Table {
 		return doc.Table{}
 	}
 	metric := results.MetricByKey(all[0].Metric)
+	if r.Run.Experiment.Explanation.ScreeningKeys > 0 { // the baseline has no figure
+		all = all[1:]
+	}
 	t := doc.Table{
 		Title: "Unconfirmed",
 		Notes: []string{"Each row is a single trial, so a gain may be noise."},
@@ -77,9 +80,6 @@ func singleTrialsTable(r *report.Report, maxRows int) doc.Table {
 	}
 	if rest := len(all) - len(t.Rows); rest > 0 {
 		t.Notes[0] += " The HTML report has " + humanize.Plural(rest, "more change") + "."
-	}
-	if len(r.Run.Variants) == 1 { // otherwise the table of the confirmation says it
-		t.Notes = append(t.Notes, describeShortcuts(r)...)
 	}
 	t.DropEmptyColumns()
 	return t

@@ -27,12 +27,16 @@ func Sections(r *report.Report) []doc.Section { return runSections(r, 1, maxTabl
 // function decides through doc.Detail where its section appears, and returns an empty one if it has
 // nothing to say.
 func runSections(r *report.Report, numRuns, maxRows int) []doc.Section {
+	result := []doc.Section{doc.InFull(Violations(r.Run)), resultSection(r, numRuns), variantsSection(r, maxRows)}
+	if r.Findings.OnlyChanges {
+		return append(result, r.Findings.Sections...)
+	}
 	details := []doc.Section{plot.SequenceSection(r), latencySection(r)}
 	if r.Findings.Chart != nil { // the curve that the run asks for precedes the diagram
 		slices.Reverse(details)
 	}
 	return slices.Concat(
-		[]doc.Section{doc.InFull(Violations(r.Run)), resultSection(r, numRuns), variantsSection(r, maxRows)},
+		result,
 		[]doc.Section{tables.OperationsSection(r, maxRows)},
 		r.Findings.Sections,
 		[]doc.Section{tables.CeilingSection(r), plot.LagSection(r), plot.TimelinesSection(r)},

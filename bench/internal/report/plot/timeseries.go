@@ -17,9 +17,6 @@ import (
 // TimeSeries returns the time series among the details of each variant, by its ID. Those of one quantity have the
 // same axes in all variants that are compared with each other, and in their A/A controls.
 func TimeSeries(r *report.Report) map[string]doc.Charts {
-	if r.Run.HasSmallStore() {
-		return nil
-	}
 	type group struct {
 		result *answer.Result
 		title  string

@@ -19,6 +19,9 @@ func Expandable(r *report.Report) []doc.Block {
 	if len(r.Findings.Tables) == 0 {
 		return nil
 	}
+	if r.Findings.OnlyChanges { // the details are absolute figures
+		return doc.Blocks(Variants(r))
+	}
 	return append(withDetails(r, r.Findings.Tables),
 		doc.Paragraph{Text: "Expand a row for its details.", Tone: doc.Soft},
 		doc.Properties{Layout: doc.Legend, Items: legend(r)},

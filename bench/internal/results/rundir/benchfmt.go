@@ -61,7 +61,9 @@ func writeBenchfmtHeader(b *bytes.Buffer, run *results.Run) {
 	if env.CPU != results.Unavailable {
 		fmt.Fprintf(b, "cpu: %s\n", env.CPU)
 	}
-	if note := results.SimulationOf(run).Note(); note != "" {
+	if run.HasSmallStore() {
+		fmt.Fprintf(b, "note: %s\n", run.Variants[0].Note)
+	} else if note := results.SimulationOf(run).Note(); note != "" {
 		fmt.Fprintf(b, "note: %s\n", note)
 	}
 	writeBenchfmtSettings(b, run)

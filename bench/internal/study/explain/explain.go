@@ -42,23 +42,7 @@ func newRepetitions(runner *study.Runner) *study.Repetitions {
 
 // Analyze implements [study.Study]. It has no curves, which would lack the points that the screening has dropped.
 func (Study) Analyze(run *results.Run) (answer.Summary, answer.Answer) {
-	summary, conclusions := compare.AnalyzeGroups(run)
-	if run.HasSmallStore() {
-		withholdAbsolutes(&summary, &conclusions)
-	}
-	return summary, conclusions
-}
-
-// withholdAbsolutes leaves only the comparisons between the variants, and what the trials have counted.
-func withholdAbsolutes(summary *answer.Summary, conclusions *answer.Answer) {
-	for i := range summary.Variants {
-		v := &summary.Variants[i]
-		clear(v.Metrics)
-		v.Latency, v.OperationLatency, v.Utilization = nil, nil, nil
-	}
-	for i := range conclusions.Results {
-		conclusions.Results[i].Attribution = nil
-	}
+	return compare.AnalyzeGroups(run)
 }
 
 // Findings implements [study.Study].

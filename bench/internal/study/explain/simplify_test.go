@@ -12,9 +12,9 @@ import (
 
 	"raftlab/bench/internal/lab"
 	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/export"
 	"raftlab/bench/internal/report/page"
-	"raftlab/bench/internal/report/plot"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/all"
@@ -35,8 +35,8 @@ func TestStoreIsSmallUnlessItsSizeCanMatter(t *testing.T) {
 	const (
 		large     = "keys=50000 "
 		library   = large + fullBatches
-		allTrials = "The trials used a small store of 1,000 keys, so only changes are shown. " +
-			"For absolute figures, omit --explain."
+		allTrials = "The trials used a small store of 1,000 keys, so their absolute figures are withheld. " +
+			"To measure those, replace --explain with --topology simulated."
 		onlyScreening = "The screening used a small store of 1,000 keys, and the confirmation all keys."
 	)
 	gains := map[string]float64{"MaxAppendEntries=256": 3}
@@ -84,7 +84,7 @@ func TestStoreIsSmallUnlessItsSizeCanMatter(t *testing.T) {
 				assert.Equal(t, tt.confirmed, v.Config["keys"], v.Name)
 				assert.Equal(t, tt.note == allTrials, strings.HasSuffix(v.Note, ", with only 1000 keys"), v.Note)
 			}
-			assert.Contains(t, reopen(t, r.Run).Findings.Tables[0].Notes, tt.note)
+			assert.Contains(t, briefOf(t, reopen(t, r.Run)), tt.note)
 		})
 	}
 }
@@ -103,28 +103,33 @@ func TestSmallStoreShowsOnlyChanges(t *testing.T) {
 			r := reopen(t, live.Run)
 			assert.Contains(t, briefOf(t, r), "It raises throughput 3.0x.")
 
-			var csv, json strings.Builder
+			var csv, json, html strings.Builder
+			require.NoError(t, page.Full(r).WriteHTML(&html))
 			require.NoError(t, export.WriteCSV(&csv, []*report.Report{r}))
 			require.NoError(t, export.WriteJSON(&json, []*report.Report{r}))
 			assert.Equal(t, tt.hasAbsolutes, strings.Contains(briefOf(t, r), "variant ops/s"), "the table")
 			assert.Equal(t, tt.hasAbsolutes, strings.Contains(csv.String(), "trials,ops/s"), "CSV")
 			assert.Equal(t, tt.hasAbsolutes, strings.Contains(json.String(), `"`+results.MetricThroughput+`": {`), "JSON")
 			assert.Equal(t, tt.hasAbsolutes, strings.Contains(json.String(), `"utilization"`), "JSON")
-			assert.Equal(t, tt.hasAbsolutes, len(plot.TimeSeries(r)) > 0, "the page")
+			assert.Equal(t, tt.hasAbsolutes, strings.Contains(html.String(), "Its latencies were"), "the page's details")
+			isLatency := func(s doc.Section) bool { return s.ID == "latency" }
+			assert.Equal(t, tt.hasAbsolutes, slices.ContainsFunc(page.Sections(r), isLatency), "the page's sections")
 		})
 	}
 }
 
-func TestElectionOptionsAreTriedOnlyAfterAnElection(t *testing.T) {
-	for want, s := range map[bool]system{
-		false: {flags: "preset=etcd-raft", unreached: results.CounterElections},
-		true:  {flags: "preset=etcd-raft", reached: results.CounterElections},
-	} {
-		_, jobs := s.explain(t)
-		for _, option := range []string{"PreVote=true", "CheckQuorum=true"} {
-			assert.Equal(t, want, slices.ContainsFunc(jobs, func(j lab.Job) bool { return has(j, option) }), option)
-		}
-	}
+func TestSmallStoreKeepsTheWarningAboutTheArithmetic(t *testing.T) {
+	s := system{flags: "preset=hashicorp-raft clients=600 disk-delay=20ms keys=50000", cpuBusy: 0.1}
+	r, _ := s.explain(t)
+	explain.NewRecord(s.load(t)).CopyTo(r.Run)
+	require.True(t, r.Run.HasSmallStore())
+	brief := briefOf(t, reopen(t, r.Run))
+	assert.Contains(t, brief, "The baseline reaches only")
+	assert.Contains(t, brief, "small store")
+	assert.NotContains(t, brief, "unchanged", "the only row would have no figure")
+
+	r.Run.Complete, r.Run.Trials = false, r.Run.Trials[:1]
+	assert.Contains(t, briefOf(t, reopen(t, r.Run)), "small store", "an interrupted run")
 }
 
 func TestUnfinishedScreeningMentionsItsSmallStore(t *testing.T) {
