@@ -70,10 +70,11 @@ func (r labRun) requireVerified(t *testing.T) {
 	require.Regexp(t, `, 0 lost.* histories are linearizable.* nodes have the same state hash`, r.output)
 }
 
-// The log is so short that a node needs a snapshot after each outage.
+// The log is so short that a node needs a snapshot after each outage. Without PreVote, the last follower deposes the
+// leader when it returns, and spoils a random number of elections, so the load must go on for many election timeouts.
 func TestCorrectUnderFaults(t *testing.T) {
 	const (
-		load = "--verify --link-delay 1ms --disk-delay 1ms --op mixed --rate 200 --keys 20 -d 9s" +
+		load = "--verify --link-delay 1ms --disk-delay 1ms --op mixed --rate 200 --keys 20 -d 16s" +
 			" --set tick=30ms --set snapshot-count=10 --set snapshot-catchup-entries=5 "
 		events = "reconnect at 500ms; kill follower at 1s; restart killed at 1500ms; kill leader at 2500ms; " +
 			"restart killed at 3500ms; partition leader at 4500ms for 1s; stall-disk leader at 6s for 1s; " +
@@ -92,7 +93,7 @@ func TestCorrectUnderFaults(t *testing.T) {
 	}
 	t.Run("real time", func(t *testing.T) {
 		if testing.Short() {
-			t.Skip("it takes ten seconds")
+			t.Skip("it takes 20 seconds")
 		}
 		const settings = "--topology in-process --warmup 200ms --set AsyncStorageWrites=true"
 		runLab(t, load+settings, "--events", events).requireVerified(t)
