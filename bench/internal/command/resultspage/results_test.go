@@ -9,30 +9,44 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/testsupport/fakestore"
 	"raftlab/bench/internal/testsupport/runtest"
 	"raftlab/bench/internal/testsupport/studytest"
+	"raftlab/bench/stores/etcdraft"
+	"raftlab/bench/stores/hashicorp"
 )
 
-// experimentOf returns the experiment of a run of scripts/results. The stores of the module
-// bench/stores are replaced with stubs.
+// targetsOf returns the targets of an experiment in bench/stores. Those of the module
+// bench/stores/servers are replaced with stubs.
+func targetsOf(t *testing.T, run string) *driver.Registry {
+	t.Helper()
+	targets := experiment.NewRegistry()
+	if run != "stores" {
+		require.NoError(t, targets.AddSystem(hashicorp.System()))
+		require.NoError(t, targets.AddSystem(etcdraft.System()))
+		return targets
+	}
+	settings := &struct {
+		DirectGet   bool   `setting:"direct-get" usage:"any replica serves a get"`
+		BatchApply  bool   `setting:"batch-apply-ch" usage:"the leader batches writes"`
+		Consistency string `setting:"consistency" usage:"consistency of gets"`
+	}{}
+	for _, name := range []string{"etcd", "nats", "hashicorp", "dragonboat"} {
+		require.NoError(t, targets.AddSystem(fakestore.Stub(name, settings)))
+	}
+	return targets
+}
+
+// experimentOf returns the experiment of a run of scripts/results.
 func experimentOf(t *testing.T, script, run string) *experiment.Experiment {
 	t.Helper()
 	command := regexp.MustCompile(`(?m)^(measure|simulate|record) ` + run + `( |$)`).FindStringSubmatch(script)
 	require.NotNil(t, command, "scripts/results does not record %s", run)
-	if run == "stores" {
-		targets := experiment.NewRegistry()
-		settings := &struct {
-			DirectGet   bool   `setting:"direct-get" usage:"any replica serves a get"`
-			BatchApply  bool   `setting:"batch-apply-ch" usage:"the leader batches writes"`
-			Consistency string `setting:"consistency" usage:"consistency of gets"`
-		}{}
-		for _, name := range []string{"etcd", "nats", "hashicorp", "dragonboat"} {
-			require.NoError(t, targets.AddSystem(fakestore.Stub(name, settings)))
-		}
-		e, err := experiment.Load("../../../stores/"+run+".yaml", targets)
+	if command[1] == "record" {
+		e, err := experiment.Load("../../../stores/"+run+".yaml", targetsOf(t, run))
 		require.NoError(t, err)
 		return e
 	}
