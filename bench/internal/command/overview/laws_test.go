@@ -32,6 +32,7 @@ import (
 	"raftlab/bench/internal/results/param"
 	"raftlab/bench/internal/results/recording"
 	"raftlab/bench/internal/results/rundir"
+	"raftlab/bench/internal/stats"
 	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/study/compare"
 	"raftlab/bench/internal/testsupport/labtest"
@@ -43,19 +44,25 @@ import (
 // and reads all other outputs as a user would. It is in this package because the overview is one of them.
 func TestOutputsHaveOneAnswer(t *testing.T) {
 	const measure = "\nmeasure: {repetitions: 4, slices: long}"
-	experiments := []struct{ name, source, part string }{
+	experiments := []struct {
+		name, source, part string
+		rareSeeds          []uint64 // which reach cases that the usual ones miss
+	}{
 		{name: "values", source: "vary: {conns: [1, 2, 3, 4]}\nbaseline: {conns: 2}" + measure},
 		{name: "two settings", source: "vary: {conns: [1, 2], gogc: [100, 200]}" + measure},
 		{name: "two loads", source: "vary: {clients: [8, 9], conns: [1, 2, 3]}" + measure},
 		{name: "six loads", source: "vary: {clients: [4, 5, 6, 7, 8, 9], conns: [1, 2]}" + measure},
-		{name: "a mix", source: "fixed: {large-value-size: 64KiB, rate: 500}\nvary: {conns: [1, 2, 3]}" + measure},
+		{
+			name: "a mix", source: "fixed: {large-value-size: 64KiB, rate: 500}\nvary: {conns: [1, 2, 3]}" + measure,
+			rareSeeds: []uint64{1191569801},
+		},
 		{name: "guarantees", source: "vary: {nodes: [3, 5, 7]}" + measure},
 		{name: "descriptive", source: "vary: {conns: [1, 2, 3]}\ndescriptive: true\npairs: [{conns: [2, 3]}]" + measure},
-		{name: "batching", source: "batching-short", part: batchingID},
-		{name: "appends", source: "append-size-short", part: appendSizeID},
-		{name: "chunking", source: "chunking-short", part: chunkingID},
+		{name: "batching", source: "batching-short", part: batchingID, rareSeeds: []uint64{2071478071}},
+		{name: "appends", source: "append-size-short", part: appendSizeID, rareSeeds: []uint64{71430091}},
+		{name: "chunking", source: "chunking-short", part: chunkingID, rareSeeds: []uint64{3175198641}},
 		{name: "limits", source: "message-limit-short", part: messageLimitID},
-		{name: "chunk sizes", source: "chunk-size-short", part: chunkSizeID},
+		{name: "chunk sizes", source: "chunk-size-short", part: chunkSizeID, rareSeeds: []uint64{3065850856}},
 		{name: "mixed sizes", source: "mixed-sizes-short", part: mixedSizesID},
 	}
 	seeds := testutil.SeedsFrom(0, 24)
@@ -65,7 +72,7 @@ func TestOutputsHaveOneAnswer(t *testing.T) {
 	for _, e := range experiments {
 		t.Run(e.name, func(t *testing.T) {
 			t.Parallel()
-			testutil.ForSeeds(t, seeds, 200, func(t *testing.T, seed uint64) {
+			testutil.ForSeeds(t, slices.Concat(seeds, e.rareSeeds), 200, func(t *testing.T, seed uint64) {
 				t.Parallel()
 				o := readOutputs(t, recordRandomRun(t, e.source, seed))
 				o.checkAnswer(t)
@@ -288,9 +295,12 @@ func (o *outputs) checkConclusions(t *testing.T) {
 // choiceOf returns the variant that a conclusion must name: the default unless something beats it, or else the best.
 func (o *outputs) choiceOf(result *statedResult) string {
 	baseline := result.Row(result.Baseline)
-	isUnbeatenDefault := baseline.Reason == answer.ReasonImprecise && o.report.Run.Variant(result.Baseline).Baseline
+	isOpenDefault := baseline.Reason == answer.ReasonImprecise && o.report.Run.Variant(result.Baseline).Baseline
+	best := result.Row(result.Best).Comparison
+	isBeaten := best != nil && (best.Verdict == stats.Better || best.ClearGain() != nil)
 	switch {
-	case baseline.Advice == answer.Use, isUnbeatenDefault && result.Kind == answer.AvoidLosers:
+	case baseline.Advice == answer.Use, isOpenDefault && result.Kind == answer.AvoidLosers,
+		isOpenDefault && result.Kind == answer.UseGood && !isBeaten:
 		return result.Baseline
 	case len(result.With(answer.Use)) > 0:
 		return result.Best
@@ -376,6 +386,11 @@ func checkCompare(t *testing.T, a, b *report.Report) {
 	t.Helper()
 	side := func(r *report.Report) diff.Side { return diff.Side{Dir: r.Dir, Reports: []*report.Report{r}} }
 	c, err := diff.Match(side(a), side(b))
+	worksInBoth := func(v *answer.VariantSummary) bool { return b.Variant(v.Variant.ID).Worked() }
+	if !slices.ContainsFunc(report.WorkingVariants(a), worksInBoth) {
+		require.ErrorContains(t, err, "no variant has a result in both runs")
+		return
+	}
 	require.NoError(t, err)
 	merged := func(limit float64) *report.Report {
 		run := c.Merge(limit)

@@ -45,6 +45,15 @@ const maxLength = 2 * (80 - len("  => "))
 // AdviseAgainst words a result that has variants to avoid, but no [Choice]: "Avoid chunk-size=4KiB and 64KiB. With
 // 4KiB, throughput is 31% lower than with 1MiB."
 func AdviseAgainst(r *report.Report, result *answer.Result) string {
+	text := nameLosers(r, result)
+	if why := WhyUndecided(r, result); why != tooWide && result.Loads == 0 {
+		text += " No further advice: " + why + "."
+	}
+	return text
+}
+
+// nameLosers says which variants to avoid, and gives the figure of the deciding pair.
+func nameLosers(r *report.Report, result *answer.Result) string {
 	w := newWriter(r, result)
 	avoided := answer.VariantsOf(result.With(answer.Avoid))
 	text := "Avoid " + w.list(avoided, func(names []string) string { return humanize.ShortList(names, phrase.MaxNamed) })
@@ -52,11 +61,7 @@ func AdviseAgainst(r *report.Report, result *answer.Result) string {
 	if len(avoided) == 1 {
 		topic = avoided[0]
 	}
-	text = phrase.Join(" ", text+".", w.figure(result.Pair, topic))
-	if why := WhyUndecided(r, result); why != tooWide && result.Loads == 0 {
-		text += " No further advice: " + why + "."
-	}
-	return text
+	return phrase.Join(" ", text+".", w.figure(result.Pair, topic))
 }
 
 // StateInconclusive says why a result supports no advice, and gives what its deciding pair has shown.

@@ -44,7 +44,7 @@ func BySetting(r *report.Report, result *answer.Result) []SettingChoice {
 		case id == "" && result.Kind == answer.TradeOff:
 			choice.Cost = StateTradeOff(r, result)
 		case id == "":
-			choice.Cost = AdviseAgainst(r, result)
+			choice.Cost = nameLosers(r, result)
 		case chosen.DiffersIn(name, r.Run.Variant(result.Baseline)):
 			choice.Cost = r.Run.Variant(result.Baseline).Field(name).FlagValue() + ": " + describeGain(r, result, id)
 		default:

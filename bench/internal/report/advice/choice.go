@@ -11,11 +11,13 @@ import (
 )
 
 // Choice returns the ID of the one variant that a result advises, or "" if it has none. That is the baseline unless
-// something beats it.
+// something beats it. A trade-off is left to the reader.
 func Choice(r *report.Report, result *answer.Result) string {
 	baseline := result.Row(result.Baseline)
 	mayBeKept := baseline.Reason == answer.ReasonImprecise && r.Run.Variant(result.Baseline).Baseline
 	switch {
+	case result.Kind == answer.TradeOff:
+		return ""
 	case baseline.Advice == answer.Use:
 		return result.Baseline
 	case result.Recommends(result.Best) && (!mayBeKept || showsGain(result.Row(result.Best).Comparison)):
