@@ -37,7 +37,8 @@ import (
 // prove nothing, because the kernel marks pages as clean even if it failed to write them.
 type Disk struct {
 	opts     Options
-	faultyFS *faultyFS // opts.FS without opts.WrapWait
+	device   *device
+	walFS    FS // opts.FS without opts.WrapWait
 	dirLock  io.Closer
 	identity identity // mu guards its cluster ID and lease promise
 	log      *Memory
@@ -48,7 +49,6 @@ type Disk struct {
 	measured   atomic.Pointer[measurement] // the last one; never nil after Open
 	stalled    atomic.Bool                 // see Stalled
 	hasBallast atomic.Bool                 // see ballastSize
-	killed     atomic.Bool                 // see Kill
 
 	snapshotsCreated atomic.Uint64 // numbers the temporary files of snapshots
 
@@ -80,12 +80,9 @@ func Open(opts Options) (*Disk, error) {
 
 	d := &Disk{opts: opts, dirLock: dirLock, writeMu: newChanMutex(), reclaimMu: newChanMutex()}
 	d.waitCtx, d.cancelWaits = context.WithCancel(context.Background())
-	opts.FS = killableFS{FS: opts.FS, killed: &d.killed}
-	d.faultyFS = newFaultyFS(d.waitCtx, &opts)
-	d.opts.FS = d.faultyFS
-	if opts.WrapWait != nil {
-		d.opts.FS = wrappedFS{FS: d.faultyFS, wrapWait: opts.WrapWait}
-	}
+	d.device = newDevice(d.waitCtx, &opts)
+	d.walFS = deviceFS{FS: opts.FS, device: d.device}
+	d.opts.FS = deviceFS{FS: opts.FS, device: d.device, wrapWait: opts.WrapWait}
 	if err := d.recover(); err != nil {
 		d.cancelWaits()
 		if d.wal != nil {

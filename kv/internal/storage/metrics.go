@@ -27,7 +27,7 @@ func (d *Disk) Stats() Counters {
 	return Counters{
 		Bytes:         d.wal.bytesWritten.Load(),
 		Fsyncs:        d.FsyncCount(),
-		Transfers:     uint64(d.faultyFS.transfers.Total()),
+		Transfers:     uint64(d.device.transfers.Total()),
 		Free:          uint64(d.Space().Free),
 		Reserve:       uint64(d.Space().Reserve()),
 		RecentFsync:   uint64(d.wal.recentFsyncLatency.median.Load()),

@@ -3,7 +3,6 @@ package storage
 import (
 	"crypto/rand"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"io"
 	"path/filepath"
@@ -51,7 +50,7 @@ func (d *Disk) recover() error {
 
 func (d *Disk) newWAL() *wal {
 	return &wal{
-		fs:          d.faultyFS,
+		fs:          d.walFS,
 		wrapWait:    d.opts.WrapWait,
 		dir:         d.opts.Dir,
 		syncPolicy:  d.opts.Sync,
@@ -240,19 +239,18 @@ func (d *Disk) repair(contents dirContents, tail invalidRecord, catchUp *raftpb.
 // for granted, because replay may have read it from the page cache.
 func (d *Disk) resyncSegment(seg segment) error {
 	path := d.wal.path(seg.number)
-	file, err := d.opts.FS.Open(path)
-	if err != nil {
-		return err
-	}
-	if d.wal.syncPolicy != SyncNever {
+	return withFile(d.opts.FS, path, func(file File, _ int64) error {
+		if d.wal.syncPolicy == SyncNever {
+			return nil
+		}
 		if err := rewriteUnproven(file, path, seg); err != nil {
-			return errors.Join(err, file.Close())
+			return err
 		}
 		if err := file.Sync(); err != nil {
-			return errors.Join(&syncError{path: path, err: err}, file.Close())
+			return &syncError{path: path, err: err}
 		}
-	}
-	return file.Close()
+		return nil
+	})
 }
 
 // openCurrentSegment opens the last segment for writing, truncates it after its last valid record

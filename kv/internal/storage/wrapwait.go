@@ -25,35 +25,3 @@ func (w *wal) awaitDisk(fsync func() error) error {
 		return fsync()
 	})
 }
-
-// wrappedFS applies [Options.WrapWait] to the files that are not part of the WAL.
-type wrappedFS struct {
-	FS
-
-	wrapWait waitWrapper
-}
-
-func (f wrappedFS) Create(name string) (File, error) { return f.wrap(f.FS.Create(name)) }
-
-func (f wrappedFS) Open(name string) (File, error) { return f.wrap(f.FS.Open(name)) }
-
-func (f wrappedFS) wrap(file File, err error) (File, error) {
-	if err != nil {
-		return nil, err
-	}
-	return wrappedFile{File: file, wrapWait: f.wrapWait}, nil
-}
-
-func (f wrappedFS) SyncDir(dir string) error {
-	return f.wrapWait.call(func() error { return f.FS.SyncDir(dir) })
-}
-
-type wrappedFile struct {
-	File
-
-	wrapWait waitWrapper
-}
-
-func (f wrappedFile) Sync() error { return f.wrapWait.call(f.File.Sync) }
-
-func (f wrappedFile) WriteBack() error { return f.wrapWait.call(f.File.WriteBack) }
