@@ -67,12 +67,6 @@ type committedEntry struct {
 	networkTime time.Duration
 }
 
-// noFeedback is embedded by a batcher that looks only at the present state.
-type noFeedback struct{}
-
-func (noFeedback) arrived(batchState, int)              {}
-func (noFeedback) committed(batchState, committedEntry) {}
-
 // LookupBatching returns the strategy with the given name, or the zero value if there is none.
 func LookupBatching(name string) BatchStrategy {
 	for _, s := range BatchStrategies {

@@ -13,10 +13,7 @@ var lingerBatching = BatchStrategy{
 	newBatcher: func(b Batching) batcher { return &lingerBatcher{cfg: b} },
 }
 
-type lingerBatcher struct {
-	noFeedback
-	cfg Batching
-}
+type lingerBatcher struct{ cfg Batching }
 
 func (b *lingerBatcher) next(s batchState) (int, time.Duration) {
 	if wait := b.holdTime(s); wait > 0 && b.cfg.hasRoom(s.queue, s.bytes) {
@@ -26,3 +23,6 @@ func (b *lingerBatcher) next(s batchState) (int, time.Duration) {
 }
 
 func (b *lingerBatcher) holdTime(s batchState) time.Duration { return max(0, b.cfg.Linger-s.age()) }
+
+func (*lingerBatcher) arrived(batchState, int)              {}
+func (*lingerBatcher) committed(batchState, committedEntry) {}
