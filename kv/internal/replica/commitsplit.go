@@ -2,7 +2,6 @@ package replica
 
 import (
 	"math"
-	"slices"
 	"sort"
 	"time"
 
@@ -86,20 +85,6 @@ type followerAck struct {
 	diskWait    time.Duration
 }
 
-// majority returns the highest index that a majority of voters has acknowledged. Without voters,
-// which is the outgoing half of a configuration that is not joint, there is no limit.
-func (a *ackedIndexes) majority(voters []uint64) uint64 {
-	if len(voters) == 0 {
-		return math.MaxUint64
-	}
-	indexes := make([]uint64, 0, 8) // on the stack
-	for _, id := range voters {
-		indexes = append(indexes, a.byNode[id])
-	}
-	slices.Sort(indexes)
-	return indexes[(len(indexes)-1)/2]
-}
-
 // recordRelease records that the entries in (after, last] are being sent to a follower for the first
 // time. Those that were only just proposed have no index yet, so they cost nothing here.
 func (c *core) recordRelease(to, after, last uint64) {
@@ -128,7 +113,7 @@ func (c *core) recordAcknowledgment(m *raftpb.Message) {
 	} else if wait := diskWaitOf(m); wait > 0 {
 		a.untimed = append(a.untimed, followerAck{after: previous, last: m.GetIndex(), diskWait: wait})
 	}
-	quorum := min(a.majority(c.membership.GetVoters()), a.majority(c.membership.GetVotersOutgoing()))
+	quorum := quorumValue(c.membership, func(id uint64) uint64 { return a.byNode[id] })
 	if quorum > a.quorum {
 		c.decide(m.GetFrom(), diskWaitOf(m), a.quorum, quorum)
 		a.quorum = quorum

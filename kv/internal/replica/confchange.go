@@ -148,6 +148,25 @@ func singleChange(changeType raftpb.ConfChangeType, id uint64) *raftpb.ConfChang
 // isJoint reports whether m is a joint configuration, in the middle of a change of voters.
 func isJoint(m *kvv1.Membership) bool { return len(m.GetVotersOutgoing()) > 0 }
 
+// quorumValue returns the highest value that a quorum of m has reached, or zero if there are no voters.
+func quorumValue[T ~int64 | ~uint64](m *kvv1.Membership, valueOf func(id uint64) T) T {
+	majority := func(voters []uint64) T {
+		if len(voters) == 0 {
+			return 0
+		}
+		values := make([]T, 0, 8) // on the stack
+		for _, id := range voters {
+			values = append(values, valueOf(id))
+		}
+		slices.Sort(values)
+		return values[(len(values)-1)/2]
+	}
+	if isJoint(m) {
+		return min(majority(m.GetVoters()), majority(m.GetVotersOutgoing()))
+	}
+	return majority(m.GetVoters())
+}
+
 // replacesVoters reports whether applying change to m puts a new set of voters in charge, either by
 // leaving a joint configuration or by removing a node with a simple change.
 func replacesVoters(m *kvv1.Membership, change *raftpb.ConfChangeV2) bool {

@@ -387,7 +387,7 @@ func TestMajorityPromise(t *testing.T) {
 	for want, voters := range map[time.Duration][]uint64{
 		0: nil, 1: {2, 1}, 2: {4, 2, 1, 3}, 3: {5, 4, 3, 2, 1}, 5: {1, 9, 5}, 7: {7},
 	} {
-		assert.Equal(t, want, majorityPromise(voters, promiseOf), "promises %v", voters)
+		assert.Equal(t, want, quorumValue(&kvv1.Membership{Voters: voters}, promiseOf), "promises %v", voters)
 	}
 }
 

@@ -176,29 +176,13 @@ func (c *core) renewLease(round readRound) {
 		}
 		return 0
 	}
-	l.duration = majorityPromise(c.membership.GetVoters(), promiseOf)
-	if isJoint(c.membership) {
-		l.duration = min(l.duration, majorityPromise(c.membership.GetVotersOutgoing(), promiseOf))
-	}
+	l.duration = quorumValue(c.membership, promiseOf)
 
 	expiry := round.start.Add(l.duration)
 	if l.duration > 0 && (l.term != round.term || expiry.After(l.expiry)) {
 		l.expiry = expiry
 		l.term = round.term
 	}
-}
-
-// majorityPromise returns the longest time for which a majority of voters is bound.
-func majorityPromise(voters []uint64, promiseOf func(id uint64) time.Duration) time.Duration {
-	if len(voters) == 0 {
-		return 0
-	}
-	promises := make([]time.Duration, len(voters))
-	for i, id := range voters {
-		promises[i] = promiseOf(id)
-	}
-	slices.Sort(promises)
-	return promises[(len(promises)-1)/2]
 }
 
 // leaseExpiry returns the time at which the lease expires, or the zero time if there is no lease.
