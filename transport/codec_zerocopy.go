@@ -2,7 +2,6 @@ package transport
 
 import (
 	"bytes"
-	"slices"
 
 	"google.golang.org/grpc/mem"
 
@@ -84,13 +83,11 @@ func (zeroCopyCodec) Unmarshal(data mem.BufferSlice, v any) error {
 		return stockCodec.Unmarshal(data, v)
 	}
 	in.release()
-	for _, buf := range data {
-		in.tail = append(in.tail, buf.ReadOnlyData())
-	}
-
 	head := in.headBuf[:min(data.Len(), maxFragmentPrefixSize)]
 	data.CopyTo(head)
+
 	if !carriesFragment(head) {
+		in.tail = appendRange(in.tail, data, 0, data.Len())
 		in.head = bytes.Join(in.tail, nil) // unlike make, Join does not zero the memory first
 		clear(in.tail)
 		in.tail = in.tail[:0]
@@ -100,14 +97,7 @@ func (zeroCopyCodec) Unmarshal(data mem.BufferSlice, v any) error {
 	data.Ref()
 	in.pooled = data
 	in.head = head
-	for skip := len(head); skip > 0; { // remove the head's bytes from the tail
-		n := min(skip, len(in.tail[0]))
-		skip -= n
-		in.tail[0] = in.tail[0][n:]
-		if len(in.tail[0]) == 0 {
-			in.tail = slices.Delete(in.tail, 0, 1)
-		}
-	}
+	in.tail = appendRange(in.tail, data, len(head), data.Len())
 	return nil
 }
 
