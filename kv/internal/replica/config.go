@@ -11,7 +11,7 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-// Config configures a replica. All sizes are in bytes.
+// Config configures a replica. All sizes are in bytes. Only WAL and DiskClock may be nil.
 type Config struct {
 	// ID is the Raft ID of this node. It must not be 0.
 	ID uint64
@@ -79,26 +79,26 @@ type Config struct {
 	AdmissionOps int64
 	// AdmissionBytes limits the total size of the writes in flight.
 	AdmissionBytes int64
-	// CheckCapacity, if not nil, is called before admitting commands that store data, with the
+	// CheckCapacity is called before admitting commands that store data, with the
 	// total size of these and all other commands that are in flight or wait for the WAL. It returns ErrFull
 	// to reject them, and must be safe for concurrent use. Entries replicated by another leader are always
 	// accepted.
 	CheckCapacity func(bytes int64) error
-	// Memory reports on the node's memory. If it is nil, memory is unlimited.
+	// Memory reports on the node's memory.
 	Memory Memory
 
 	// Send passes messages to the transport, and must not retain the slice. Like the four callbacks
 	// below, it runs on the goroutine that drives Raft and must not block.
 	Send func([]*raftpb.Message)
-	// AbandonSnapshot, if not nil, tells the transport to stop sending a snapshot that has become
+	// AbandonSnapshot tells the transport to stop sending a snapshot that has become
 	// useless. The transport must still call ReportSnapshot.
 	AbandonSnapshot func(to uint64)
-	// OnMembershipChange, if not nil, is called with a new membership before Raft sends messages to
+	// OnMembershipChange is called with a new membership before Raft sends messages to
 	// its members. The membership is shared and must not be modified.
 	OnMembershipChange func(*kvv1.Membership)
-	// OnLeaderChange, if not nil, is called with the ID of the new leader, or 0 if there is none.
+	// OnLeaderChange is called with the ID of the new leader, or 0 if there is none.
 	OnLeaderChange func(id uint64)
-	// OnRoleChange, if not nil, is called with a new role or term before any message is sent in it. A
+	// OnRoleChange is called with a new role or term before any message is sent in it. A
 	// replica starts as a follower in the term of its log.
 	OnRoleChange func(role raft.StateType, term uint64)
 

@@ -129,20 +129,12 @@ func TestDeposedLeaderAcknowledgesOnlyWhatIsDurable(t *testing.T) {
 	assert.True(t, slices.ContainsFunc(env.inFlight, isAcknowledgment))
 }
 
-// availableMemory is a Memory with a fixed number of free bytes.
-type availableMemory struct {
-	unlimitedMemory
-	bytes int64
-}
-
-func (m availableMemory) Available() int64 { return m.bytes }
-
 // The leader's WAL is never idle in this test, so early apply has to resume behind appends that are waiting.
 func TestEarlyApplyIsBoundedAndResumes(t *testing.T) {
 	const limit = 10 * appendMemoryOverhead
 	for name, setLimit := range map[string]func(*testNode){
 		"log-retention": func(n *testNode) { n.core.cfg.LogSize = limit },
-		"memory-limit":  func(n *testNode) { n.cfg.Memory = availableMemory{bytes: 2 * limit} },
+		"memory-limit":  func(n *testNode) { n.cfg.Memory = &testMemory{available: 2 * limit} },
 	} {
 		t.Run(name, func(t *testing.T) {
 			env, leader := earlyCluster(t)

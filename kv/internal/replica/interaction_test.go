@@ -3,6 +3,7 @@ package replica
 import (
 	"fmt"
 	"log/slog"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -291,6 +292,12 @@ func testConfig(id uint64) Config {
 		SnapshotResumeWindow: time.Second,
 		AdmissionOps:         100000,
 		AdmissionBytes:       256 << 20,
+		CheckCapacity:        func(int64) error { return nil },
+		Memory:               &testMemory{available: math.MaxInt64},
+		AbandonSnapshot:      func(uint64) {},
+		OnMembershipChange:   func(*kvv1.Membership) {},
+		OnLeaderChange:       func(uint64) {},
+		OnRoleChange:         func(raft.StateType, uint64) {},
 		Logger:               slog.New(slog.DiscardHandler),
 	}
 }

@@ -233,20 +233,16 @@ func (r *Replica) dispatchRequests(work *coreWork) {
 
 // executeEffects performs the I/O that the core has requested. An error is fatal.
 func (r *Replica) executeEffects(eff *effects) error {
-	if eff.roleChanged && r.cfg.OnRoleChange != nil {
+	if eff.roleChanged {
 		r.cfg.OnRoleChange(r.core.role, r.core.term)
 	}
 	if eff.membership != nil {
 		r.membership.Store(eff.membership)
-		if r.cfg.OnMembershipChange != nil {
-			r.cfg.OnMembershipChange(eff.membership)
-		}
+		r.cfg.OnMembershipChange(eff.membership)
 	}
 
-	if r.cfg.AbandonSnapshot != nil {
-		for _, id := range eff.abandonedSnapshots {
-			r.cfg.AbandonSnapshot(id)
-		}
+	for _, id := range eff.abandonedSnapshots {
+		r.cfg.AbandonSnapshot(id)
 	}
 
 	// Publish before sending, because lease reads must see a commit index before any other node does.
@@ -263,9 +259,7 @@ func (r *Replica) executeEffects(eff *effects) error {
 	// Publish the new leader before failing the requests that will be redirected to it.
 	if eff.leader != nil {
 		r.leader.Store(*eff.leader)
-		if r.cfg.OnLeaderChange != nil {
-			r.cfg.OnLeaderChange(*eff.leader)
-		}
+		r.cfg.OnLeaderChange(*eff.leader)
 	}
 	r.notifyWaiters(eff)
 

@@ -1,16 +1,6 @@
 package replica
 
-import (
-	"context"
-	"math"
-)
-
-// unlimitedMemory is the default of Config.Memory.
-type unlimitedMemory struct{}
-
-func (unlimitedMemory) UnderPressure() bool { return false }
-func (unlimitedMemory) Available() int64    { return math.MaxInt64 }
-func (unlimitedMemory) ReleaseViews()       {}
+import "context"
 
 // ReleaseUnneededLog relieves memory pressure at the lowest cost. It discards the applied entries
 // that no live follower needs, and a snapshot that none is waiting for. It reports whether it

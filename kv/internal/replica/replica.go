@@ -79,9 +79,6 @@ type Replica struct {
 // New returns a replica that takes ownership of log and applies it to store. The log must continue
 // from the store's applied index. New fails if cfg is invalid. Call Start to run the replica.
 func New(cfg Config, log Log, store *kv.Store) (*Replica, error) {
-	if cfg.Memory == nil {
-		cfg.Memory = unlimitedMemory{}
-	}
 	c, err := newCore(cfg, log, store.State(), store.Membership(), time.Now())
 	if err != nil {
 		return nil, err
@@ -161,7 +158,7 @@ func (r *Replica) Submit(writes []Write) error {
 		}
 		totalBytes += int64(w.size)
 	}
-	if addsData && r.cfg.CheckCapacity != nil {
+	if addsData {
 		if err := r.cfg.CheckCapacity(r.admittedBytes.Load() + r.early.bytes.Load() + totalBytes); err != nil {
 			return r.rejectOrRedirect(err)
 		}

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"strings"
@@ -36,7 +37,7 @@ func startReceiver(t *testing.T, wal WAL, memory Memory) *Replica {
 	cfg := testConfig(1)
 	cfg.Send = func([]*raftpb.Message) {}
 	cfg.WAL = wal
-	cfg.Memory = memory
+	cfg.Memory = cmp.Or(memory, cfg.Memory)
 	cfg.SnapshotThreshold = 1 << 30
 	r, err := New(cfg, storage.NewMemory(), kv.NewStore())
 	require.NoError(t, err)

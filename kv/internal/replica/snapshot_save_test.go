@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"sync/atomic"
@@ -24,7 +25,7 @@ func startWithWAL(t *testing.T, d *testWAL, threshold int64, memory Memory) *Rep
 	_, all := startReplicas(t, 1, func(c *Config) {
 		c.WAL = d
 		c.SnapshotThreshold = threshold
-		c.Memory = memory
+		c.Memory = cmp.Or(memory, c.Memory)
 	})
 	formCluster(t, all)
 	return all[0]
