@@ -6,7 +6,6 @@ import (
 
 	"google.golang.org/grpc/credentials"
 
-	"raftlab/internal/dial"
 	"raftlab/internal/shaper"
 )
 
@@ -16,25 +15,20 @@ import (
 type linkCredentials struct {
 	credentials.TransportCredentials
 
-	process     context.Context // see shaper.Route
-	nic         *shaper.Shaper
-	link        *link
-	liveness    *dial.Liveness
-	counters    *peerCounters
-	writeBuffer int // in bytes
+	to *remoteNode
 }
 
 // ClientHandshake implements credentials.TransportCredentials.
 func (c linkCredentials) ClientHandshake(
 	ctx context.Context, authority string, conn net.Conn,
 ) (net.Conn, credentials.AuthInfo, error) {
-	c.liveness.Watch(conn)
-	conn = newLinkConn(c.process, conn, c.nic, c.link)
+	c.to.liveness.Watch(conn)
+	conn = newLinkConn(c.to.ctx, conn, c.to.nic, c.to.link)
 	conn, info, err := c.TransportCredentials.ClientHandshake(ctx, authority, conn)
 	if err != nil {
 		return nil, nil, err
 	}
-	return newWindowConn(conn, &c.counters.Counters, c.writeBuffer), info, nil
+	return newWindowConn(conn, &c.to.counters.Counters, c.to.writeBuffer()), info, nil
 }
 
 // Clone implements credentials.TransportCredentials.

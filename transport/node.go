@@ -41,8 +41,7 @@ type localNode struct {
 	ctx    context.Context // canceled by Close
 	cancel context.CancelFunc
 	wg     sync.WaitGroup // the goroutines that Close waits for
-	mu     sync.Mutex     // guards closed
-	closed bool
+	mu     sync.Mutex     // held while cancel is called, so that no goroutine is added afterward
 }
 
 func newLocalNode(cfg Config, h Handler) *localNode {
@@ -71,24 +70,14 @@ func (n *localNode) recorder() *recorder.Recorder { return instrument.Of(n).Reco
 func (n *localNode) tryAddGoroutine() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.closed {
+	if n.isClosed() {
 		return false
 	}
 	n.wg.Add(1)
 	return true
 }
 
-func (n *localNode) markClosed() {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.closed = true
-}
-
-func (n *localNode) isClosed() bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.closed
-}
+func (n *localNode) isClosed() bool { return n.ctx.Err() != nil }
 
 // remoteNode is the state that all connections to one peer share.
 type remoteNode struct {

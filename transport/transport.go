@@ -85,10 +85,11 @@ func (t *Transport) Config() Config { return t.cfg }
 // the server waits for the transport's RPCs. It may be called more than once.
 func (t *Transport) Close() {
 	t.peersMu.Lock()
-	t.markClosed()
+	t.mu.Lock()
+	t.cancel()
+	t.mu.Unlock()
 	t.peersMu.Unlock() // before waiting, because a running goroutine may need it
 
-	t.cancel()
 	t.wg.Wait()
 	t.inbound.close()
 }
