@@ -74,18 +74,5 @@ func (n *Node) executeOperation(ctx context.Context, op *kvv1.Operation) *kvv1.R
 	if err == nil {
 		return resp.(*kvv1.BatchResponse).GetResults()[0]
 	}
-
-	st := status.Convert(err)
-	opErr := &kvv1.OperationError{Code: uint32(st.Code()), Message: st.Message()}
-	for _, detail := range st.Details() {
-		switch detail := detail.(type) {
-		case *kvv1.Outcome:
-			opErr.Applied = detail.GetApplied()
-		case *kvv1.NotLeader:
-			opErr.NotLeader = detail
-		case *kvv1.SessionRejected:
-			opErr.SessionRejected = detail
-		}
-	}
-	return &kvv1.Result{Id: op.GetId(), Kind: op.GetKind(), Error: opErr}
+	return &kvv1.Result{Id: op.GetId(), Kind: op.GetKind(), Error: kvv1.OperationErrorOf(status.Convert(err))}
 }

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -125,19 +126,15 @@ func newError(m method, err error, maybeReceived bool) *Error {
 		st = status.FromContextError(err)
 	}
 
-	e := &Error{Method: m.name(), Code: st.Code(), Applied: appliedUnknown, status: st}
-	for _, detail := range st.Details() {
-		switch detail := detail.(type) {
-		case *kvv1.Outcome:
-			if detail.GetApplied() != kvv1.Applied_APPLIED_UNSPECIFIED {
-				e.Applied = detail.GetApplied()
-				e.hasOutcome = true
-			}
-		case *kvv1.SessionRejected:
-			e.sessionEnded = detail.GetReason() == kvv1.SessionRejected_REASON_ENDED
-		case *kvv1.NotLeader:
-			e.NotLeader = detail
-		}
+	reported := kvv1.OperationErrorOf(st)
+	e := &Error{
+		Method:       m.name(),
+		Code:         st.Code(),
+		Applied:      cmp.Or(reported.GetApplied(), appliedUnknown),
+		NotLeader:    reported.GetNotLeader(),
+		status:       st,
+		hasOutcome:   reported.GetApplied() != kvv1.Applied_APPLIED_UNSPECIFIED,
+		sessionEnded: reported.GetSessionRejected().GetReason() == kvv1.SessionRejected_REASON_ENDED,
 	}
 	if m.kind == kindRead || !maybeReceived {
 		e.Applied = appliedNo

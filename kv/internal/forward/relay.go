@@ -180,12 +180,9 @@ var errUnprocessed = (&kvv1.OperationError{
 func translateUpstreamError(leaderID uint64, err error, mayHaveLocalWrites bool) error {
 	// A leader that is overloaded or stopping ends a stream after it has responded to every message
 	// that it accepted.
-	if st := status.Convert(err); !mayHaveLocalWrites {
-		for _, detail := range st.Details() {
-			if outcome, _ := detail.(*kvv1.Outcome); outcome.GetApplied() == kvv1.Applied_APPLIED_NO {
-				return &rpcerror.Error{Code: st.Code(), Applied: kvv1.Applied_APPLIED_NO, Message: st.Message()}
-			}
-		}
+	st := status.Convert(err)
+	if !mayHaveLocalWrites && kvv1.OperationErrorOf(st).GetApplied() == kvv1.Applied_APPLIED_NO {
+		return &rpcerror.Error{Code: st.Code(), Applied: kvv1.Applied_APPLIED_NO, Message: st.Message()}
 	}
 	return &rpcerror.Error{
 		Code:    codes.Unavailable,

@@ -102,20 +102,15 @@ func translateUnaryError(ctx context.Context, nodeID uint64, err error) error {
 	}
 
 	st := status.Convert(err)
-	e := &rpcerror.Error{Code: st.Code(), Message: dial.DescribeError(err)}
-	notLeader := false
-	for _, detail := range st.Details() {
-		switch detail := detail.(type) {
-		case *kvv1.Outcome:
-			e.Applied = detail.GetApplied()
-		case *kvv1.SessionRejected:
-			e.Session = detail
-		case *kvv1.NotLeader:
-			notLeader = true
-		}
+	reported := kvv1.OperationErrorOf(st)
+	e := &rpcerror.Error{
+		Code:    st.Code(),
+		Applied: reported.GetApplied(),
+		Message: dial.DescribeError(err),
+		Session: reported.GetSessionRejected(),
 	}
 
-	retryable := e.Applied == kvv1.Applied_APPLIED_NO && (notLeader || e.Code == codes.Unavailable)
+	retryable := e.Applied == kvv1.Applied_APPLIED_NO && (reported.GetNotLeader() != nil || e.Code == codes.Unavailable)
 	switch {
 	case retryable:
 		return fmt.Errorf("%w, and node %d rejected the forwarded request: %s", replica.ErrNotLeader, nodeID, e.Message)

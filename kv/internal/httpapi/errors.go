@@ -3,7 +3,6 @@ package httpapi
 import (
 	"errors"
 	"net/http"
-	"slices"
 
 	"connectrpc.com/connect"
 	"google.golang.org/grpc/status"
@@ -21,7 +20,7 @@ func WriteError(w http.ResponseWriter, r *http.Request, err error) {
 func toConnectError(err error) *connect.Error {
 	st := status.Convert(err)
 	code := connect.Code(st.Code())
-	if slices.ContainsFunc(st.Details(), isNotLeaderDetail) {
+	if kvv1.OperationErrorOf(st).GetNotLeader() != nil {
 		// FAILED_PRECONDITION maps to HTTP 400 like a bad request, but the client should retry.
 		code = connect.CodeUnavailable
 	}
@@ -32,11 +31,6 @@ func toConnectError(err error) *connect.Error {
 		}
 	}
 	return connectErr
-}
-
-func isNotLeaderDetail(detail any) bool {
-	_, ok := detail.(*kvv1.NotLeader)
-	return ok
 }
 
 // invalidf returns the gRPC status for a malformed request.

@@ -14,15 +14,8 @@ import (
 // ErrorDetails returns the code and details of a gRPC status. Missing details are zero.
 func ErrorDetails(err error) (code codes.Code, applied kvv1.Applied, leader *kvv1.NotLeader) {
 	st := status.Convert(err)
-	for _, d := range st.Details() {
-		switch d := d.(type) {
-		case *kvv1.Outcome:
-			applied = d.GetApplied()
-		case *kvv1.NotLeader:
-			leader = d
-		}
-	}
-	return st.Code(), applied, leader
+	reported := kvv1.OperationErrorOf(st)
+	return st.Code(), reported.GetApplied(), reported.GetNotLeader()
 }
 
 // RequireStatus requires err to be a gRPC status with the given code and outcome, whose message

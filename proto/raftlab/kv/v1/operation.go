@@ -101,3 +101,19 @@ func (e *OperationError) Err() error {
 	}
 	return st.Err()
 }
+
+// OperationErrorOf is the inverse of [OperationError.Err]. The fields for which st has no detail are zero.
+func OperationErrorOf(st *status.Status) *OperationError {
+	e := &OperationError{Code: uint32(st.Code()), Message: st.Message()}
+	for _, detail := range st.Details() {
+		switch detail := detail.(type) {
+		case *Outcome:
+			e.Applied = detail.GetApplied()
+		case *NotLeader:
+			e.NotLeader = detail
+		case *SessionRejected:
+			e.SessionRejected = detail
+		}
+	}
+	return e
+}

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 )
 
@@ -59,4 +60,15 @@ func compareFields(t *testing.T, m, other proto.Message) {
 		assert.True(t, name == "succeeded" || a.Has(f), "%s is missing", f.FullName())
 		assert.True(t, a.Get(f).Equal(b.Get(g)), "%s is %v, want %v", f.FullName(), a.Get(f), b.Get(g))
 	}
+}
+
+func TestOperationErrorSurvivesAStatus(t *testing.T) {
+	want := &OperationError{
+		Code:            9,
+		Message:         "rejected",
+		Applied:         Applied_APPLIED_NO,
+		NotLeader:       &NotLeader{LeaderId: 2},
+		SessionRejected: &SessionRejected{Reason: SessionRejected_REASON_ENDED},
+	}
+	compareFields(t, OperationErrorOf(status.Convert(want.Err())), want)
 }
