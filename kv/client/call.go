@@ -27,7 +27,7 @@ type destination struct {
 
 // destinationFor returns the destination for a read in the given mode.
 func destinationFor(mode ReadMode) destination {
-	dest := destination{loadBalanced: mode.IsLoadBalanced()}
+	dest := destination{loadBalanced: mode == ReadFollower || mode == ReadStale}
 	if mode == ReadStale {
 		dest.minHealth = staleOnly
 	}

@@ -221,27 +221,6 @@ func (c *Client) refreshLoop() {
 	}
 }
 
-// WriteAddress returns the address to which this client would send writes, given the status of any
-// node. It is for programs that make their own RPCs. In order of preference, the result is:
-//
-//  1. an endpoint that leads to the leader;
-//  2. the leader's advertised address, if the client may use it and can reach it;
-//  3. another endpoint, which will forward the writes.
-//
-// WriteAddress may probe these addresses, which can take up to two seconds. It never fails; if no
-// endpoint responds, it returns the first one.
-func (c *Client) WriteAddress(ctx context.Context, st *clusterv1.StatusResponse) string {
-	if leader := c.locateLeader(ctx, st); leader != nil {
-		return leader.address
-	}
-	for _, n := range c.router.endpoints {
-		if n.id.Load() != 0 {
-			return n.address
-		}
-	}
-	return c.cfg.Endpoints[0]
-}
-
 // locateLeader returns the node through which calls can reach the leader named in st without being
 // forwarded, or nil if there is none.
 func (c *Client) locateLeader(ctx context.Context, st *clusterv1.StatusResponse) *node {

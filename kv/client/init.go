@@ -55,27 +55,30 @@ func (c *Client) chooseInitEndpoint(ctx context.Context) (string, *Error) {
 func (c *Client) surveyEndpoints(ctx context.Context) (address, problem string, e *Error) {
 	lowestID := uint64(math.MaxUint64)
 	firstIsUninitialized := false
-	for i, found := range c.describeEndpoints(ctx) {
-		resp := found.resp
-		failure := found.problem
-		switch clusterID := resp.GetClusterId(); {
-		case i == 0 && clusterID != 0:
-			return found.address, "", nil
-		case i == 0:
-			firstIsUninitialized = failure == ""
-		case failure != "":
-			failure += "; it may belong to a cluster already, so start it or use --force"
-		case firstIsUninitialized && clusterID != 0:
-			return "", "", notSentError(methodInit, codes.FailedPrecondition,
-				"%s belongs to cluster %016x; add this node to that cluster with raftkv cluster add-learner, "+
-					"or use --force to create a second cluster", found.label, clusterID)
-		}
+	for i, endpoint := range c.cfg.Endpoints {
+		for j, found := range c.describeEndpoint(ctx, endpoint) {
+			isFirst := i == 0 && j == 0
+			resp := found.resp
+			failure := found.problem
+			switch clusterID := resp.GetClusterId(); {
+			case isFirst && clusterID != 0:
+				return found.address, "", nil
+			case isFirst:
+				firstIsUninitialized = failure == ""
+			case failure != "":
+				failure += "; it may belong to a cluster already, so start it or use --force"
+			case firstIsUninitialized && clusterID != 0:
+				return "", "", notSentError(methodInit, codes.FailedPrecondition,
+					"%s belongs to cluster %016x; add this node to that cluster with raftkv cluster add-learner, "+
+						"or use --force to create a second cluster", found.label, clusterID)
+			}
 
-		if nodeID := resp.GetNode().GetId(); failure == "" && nodeID < lowestID {
-			lowestID = nodeID
-			address = found.address
+			if nodeID := resp.GetNode().GetId(); failure == "" && nodeID < lowestID {
+				lowestID = nodeID
+				address = found.address
+			}
+			problem = cmp.Or(problem, failure)
 		}
-		problem = cmp.Or(problem, failure)
 	}
 	return address, problem, nil
 }

@@ -66,7 +66,3 @@ func (m ReadMode) Consistency() kvv1.Consistency {
 		ReadStale:        kvv1.Consistency_CONSISTENCY_STALE,
 	}[m]
 }
-
-// IsLoadBalanced reports whether reads in this mode are distributed over all nodes instead of being
-// sent to the leader.
-func (m ReadMode) IsLoadBalanced() bool { return m == ReadFollower || m == ReadStale }

@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"fmt"
-	"iter"
 	"net/netip"
 	"slices"
 	"strings"
@@ -88,20 +87,4 @@ func (c *Client) describeEndpoint(ctx context.Context, endpoint string) []descri
 	}
 	resp, problem := c.describe(ctx, endpoint)
 	return []description{{address: endpoint, label: endpoint, resp: resp, problem: problem}}
-}
-
-// describeEndpoints yields the results of describeEndpoint for all endpoints in order, numbered
-// from 0. It queries an endpoint only when its turn comes.
-func (c *Client) describeEndpoints(ctx context.Context) iter.Seq2[int, description] {
-	return func(yield func(int, description) bool) {
-		i := 0
-		for _, endpoint := range c.cfg.Endpoints {
-			for _, d := range c.describeEndpoint(ctx, endpoint) {
-				if !yield(i, d) {
-					return
-				}
-				i++
-			}
-		}
-	}
 }
