@@ -35,7 +35,7 @@ func componentConfigs(t *testing.T, settings string) map[string]string {
 	}
 	show("raft", n.replica, "cfg")
 	show("transport", n.transport, "localNode", "cfg")
-	show("scans", n.kv, "pager", "pins")
+	show("scans", n.kv, "cfg", "Pager", "cfg")
 	show("clients", n.clientServer, "opts")
 	show("peers", n.peerServer, "opts")
 	if n.disk != nil {
@@ -64,7 +64,7 @@ func TestSettingsReachTheirComponents(t *testing.T) {
 		{"advertise-peer=a:1", "node", "and a:1,"},
 		{"debug-addr=127.0.0.1:0", "node", `debug "127`},
 		{"http-addr=127.0.0.1:0", "node", `http "127`},
-		{"scan-pin-time=7s", "scans", "ttl:7000000000 "},
+		{"scan-pin-time=7s", "scans", "PinTime:7000000000}"},
 		{"max-message-size=3MiB", "transport", "MaxMessageSize:3145728"},
 		{"max-message-size=3MiB", "peers", "maxReceiveMessageSize:3145728"},
 		{"max-request-size=3MiB", "clients", "maxReceiveMessageSize:3145728"},

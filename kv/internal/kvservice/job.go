@@ -211,7 +211,7 @@ func newCall() *call {
 // get reads a key from the store. It is called by the goroutine that sends the response rather than
 // by job.done, to keep the replica's goroutines free. The value belongs to the store.
 func (s *Service) get(key []byte) (kv.Result, error) {
-	item, state, found := s.store.Get(key)
+	item, state, found := s.cfg.Store.Get(key)
 	if state.Unloaded {
 		return kv.Result{}, rpcerror.ErrStoreUnloaded
 	}
@@ -231,7 +231,7 @@ func (s *Service) get(key []byte) (kv.Result, error) {
 // if the metadata in ctx names another cluster. A get without a key only waits for the read
 // barrier, which is how a scan starts.
 func (s *Service) execute(ctx context.Context, command kv.Command, consistency kvv1.Consistency) (kv.Result, error) {
-	if err := cmp.Or(s.errors.CheckCluster(ctx), ctx.Err()); err != nil {
+	if err := cmp.Or(s.cfg.Errors.CheckCluster(ctx), ctx.Err()); err != nil {
 		return kv.Result{}, err
 	}
 	arrived := time.Now()
@@ -244,7 +244,7 @@ func (s *Service) execute(ctx context.Context, command kv.Command, consistency k
 	if command.Kind == kv.KindPut {
 		b.writes[0].Encoded = kvcodec.EncodeInPutBuffer(ctx, &command)
 	}
-	b.submit(s.replica)
+	b.submit(s.cfg.Replica)
 
 	select {
 	case <-c.completed:

@@ -40,7 +40,7 @@ func op(id uint64, kind kvv1.OperationKind, key, value string) *kvv1.Operation {
 func serve(t *testing.T, s *Service) (address string) {
 	t.Helper()
 	server := grpc.NewServer(grpc.ForceServerCodecV2(kvcodec.New()), grpc.WaitForHandlers(true))
-	server.RegisterService(metering.WithReservations(kvv1.KV_ServiceDesc, s.store), s)
+	server.RegisterService(metering.WithReservations(kvv1.KV_ServiceDesc, s.cfg.Store), s)
 	l := testutil.Listen(t)
 	go server.Serve(l) //nolint:errcheck // ends with Stop
 	t.Cleanup(server.Stop)

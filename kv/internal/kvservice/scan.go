@@ -18,7 +18,7 @@ import (
 // Scan implements kvv1.KVServer.
 func (s *Service) Scan(ctx context.Context, req *kvv1.ScanRequest) (*kvv1.ScanResponse, error) {
 	resp, err := s.readPage(ctx, req)
-	return resp, s.errors.Status(err)
+	return resp, s.cfg.Errors.Status(err)
 }
 
 func (s *Service) readPage(ctx context.Context, req *kvv1.ScanRequest) (*kvv1.ScanResponse, error) {
@@ -27,33 +27,33 @@ func (s *Service) readPage(ctx context.Context, req *kvv1.ScanRequest) (*kvv1.Sc
 	}
 	if token := req.GetPageToken(); len(token) > 0 {
 		// Behind a load balancer, each page of a scan may arrive at a different node.
-		if issuer := s.forwarder.OtherMember(scan.Issuer(token)); issuer != nil && s.forwarder.CanForward(ctx) {
+		if issuer := s.cfg.Forwarder.OtherMember(scan.Issuer(token)); issuer != nil && s.cfg.Forwarder.CanForward(ctx) {
 			return s.forwardScan(ctx, issuer, req)
 		}
-		return s.pager.NextPage(req)
+		return s.cfg.Pager.NextPage(req)
 	}
 
 	// A get without a key just waits for the read barrier.
 	if _, err := s.execute(ctx, kv.Command{Kind: kv.KindGet}, req.GetConsistency()); err != nil {
 		return nil, err
 	}
-	view := s.store.View()
+	view := s.cfg.Store.View()
 	if view.State().Unloaded {
 		return nil, rpcerror.ErrStoreUnloaded
 	}
-	return s.pager.FirstPage(view, req), nil
+	return s.cfg.Pager.FirstPage(view, req), nil
 }
 
 // forwardScan fetches a page from the node that has pinned the scan's view.
 func (s *Service) forwardScan(
 	ctx context.Context, issuer *kvv1.Member, req *kvv1.ScanRequest,
 ) (*kvv1.ScanResponse, error) {
-	if err := s.errors.CheckCluster(ctx); err != nil {
+	if err := s.cfg.Errors.CheckCluster(ctx); err != nil {
 		return nil, err
 	}
 	resp := &kvv1.ScanResponse{}
 	call := forward.Call{Method: kvv1.KV_Scan_FullMethodName, Request: req, Response: resp}
-	err := s.forwarder.ToMember(ctx, issuer, call)
+	err := s.cfg.Forwarder.ToMember(ctx, issuer, call)
 	if err == nil {
 		return resp, nil
 	}

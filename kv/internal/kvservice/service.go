@@ -65,16 +65,10 @@ type Counters struct {
 type Service struct {
 	kvv1.UnimplementedKVServer
 
-	store           *kv.Store
-	replica         Replica
-	forwarder       *forward.Forwarder
-	pager           *scan.Pager
-	errors          rpcerror.Translator
-	maxResponseSize int
-	leaderWait      time.Duration
-	histograms      *Histograms
-	counters        *Counters
-	lastStreamID    *atomic.Uint64
+	cfg          Config
+	histograms   *Histograms
+	counters     *Counters
+	lastStreamID *atomic.Uint64
 
 	ctx    context.Context // canceled by Stop
 	cancel context.CancelFunc
@@ -83,16 +77,10 @@ type Service struct {
 // New returns a service. The caller must call [Service.Stop].
 func New(cfg Config) *Service {
 	s := &Service{
-		store:           cfg.Store,
-		replica:         cfg.Replica,
-		forwarder:       cfg.Forwarder,
-		pager:           cfg.Pager,
-		errors:          cfg.Errors,
-		maxResponseSize: cfg.MaxResponseSize,
-		leaderWait:      cfg.LeaderWait,
-		histograms:      new(Histograms),
-		counters:        new(Counters),
-		lastStreamID:    new(atomic.Uint64),
+		cfg:          cfg,
+		histograms:   new(Histograms),
+		counters:     new(Counters),
+		lastStreamID: new(atomic.Uint64),
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s
@@ -102,7 +90,7 @@ func New(cfg Config) *Service {
 // effect of Stop, except for [Config.LeaderWait].
 func (s *Service) WithLeaderWait(wait time.Duration) *Service {
 	other := *s
-	other.leaderWait = wait
+	other.cfg.LeaderWait = wait
 	return &other
 }
 
@@ -111,7 +99,7 @@ func (s *Service) WithLeaderWait(wait time.Duration) *Service {
 // its remaining requests weren't applied.
 func (s *Service) Stop() {
 	s.cancel()
-	s.pager.Close()
+	s.cfg.Pager.Close()
 }
 
 // Histograms returns the service's latencies, which keep changing.
@@ -126,7 +114,7 @@ type localHandler func(s *Service, ctx context.Context, req, resp proto.Message)
 // serve serves a request on this node, or forwards it if only the leader can serve it.
 func (s *Service) serve(ctx context.Context, method string, req, resp proto.Message, handle localHandler) error {
 	err := handle(s, ctx, req, resp)
-	if err == nil || !s.forwarder.ShouldForward(ctx, err) {
+	if err == nil || !s.cfg.Forwarder.ShouldForward(ctx, err) {
 		return err
 	}
 	if _, isRead := req.(*kvv1.GetRequest); isRead {
@@ -134,12 +122,12 @@ func (s *Service) serve(ctx context.Context, method string, req, resp proto.Mess
 		// node can serve it as a linearizable read.
 		return handle(s, ctx, req, resp)
 	}
-	return s.forwarder.ToLeader(ctx, forward.Call{
+	return s.cfg.Forwarder.ToLeader(ctx, forward.Call{
 		Method:       method,
 		Request:      req,
 		Response:     resp,
 		ServeLocally: func() error { return handle(s, ctx, req, resp) },
-	}, s.leaderWait)
+	}, s.cfg.LeaderWait)
 }
 
 // serveOperation serves a unary RPC that carries a single operation and returns a Response.
@@ -149,7 +137,7 @@ func serveOperation[Response any, ResponsePtr interface {
 }](ctx context.Context, s *Service, method string, req proto.Message) (ResponsePtr, error) {
 	resp := ResponsePtr(new(Response))
 	if err := s.serve(ctx, method, req, resp, (*Service).handleOperation); err != nil {
-		return nil, s.errors.Status(err)
+		return nil, s.cfg.Errors.Status(err)
 	}
 	return resp, nil
 }
@@ -179,7 +167,7 @@ func (s *Service) leaderHintFor(isLeaseRead bool) *kvv1.NotLeader {
 	if !isLeaseRead {
 		return nil
 	}
-	return s.forwarder.OtherLeader()
+	return s.cfg.Forwarder.OtherLeader()
 }
 
 // Put implements kvv1.KVServer.
@@ -208,9 +196,9 @@ func (s *Service) CompareAndSwap(
 // that carries it. It implements httpapi.KeyStore.
 func (s *Service) ReadValue(ctx context.Context, key []byte) ([]byte, error) {
 	flight := inflight.FromContext(ctx)
-	reserved, err := flight.ReserveResponse(ctx, inflight.UnlessSmall(int64(s.store.ValueSize(key))))
+	reserved, err := flight.ReserveResponse(ctx, inflight.UnlessSmall(int64(s.cfg.Store.ValueSize(key))))
 	if err != nil {
-		return nil, s.errors.Status(err)
+		return nil, s.cfg.Errors.Status(err)
 	}
 	resp, err := s.Get(ctx, &kvv1.GetRequest{Key: key})
 	if err == nil && !resp.GetFound() {
@@ -225,7 +213,7 @@ func (s *Service) ReadValue(ctx context.Context, key []byte) ([]byte, error) {
 func (s *Service) Batch(ctx context.Context, req *kvv1.BatchRequest) (*kvv1.BatchResponse, error) {
 	resp := &kvv1.BatchResponse{}
 	if err := s.serve(ctx, kvv1.KV_Batch_FullMethodName, req, resp, (*Service).handleBatch); err != nil {
-		return nil, s.errors.Status(err)
+		return nil, s.cfg.Errors.Status(err)
 	}
 	return resp, nil
 }
@@ -275,7 +263,7 @@ func (s *Service) limitValues(results []*kvv1.Result) {
 		if size == 0 {
 			continue
 		}
-		if total == 0 || total+size <= s.maxResponseSize {
+		if total == 0 || total+size <= s.cfg.MaxResponseSize {
 			total += size
 			continue
 		}
@@ -287,11 +275,11 @@ func (s *Service) limitValues(results []*kvv1.Result) {
 			continue
 		}
 		result.Succeeded = false
-		result.Error = s.errors.OperationError(&rpcerror.Error{
+		result.Error = s.cfg.Errors.OperationError(&rpcerror.Error{
 			Code:    codes.ResourceExhausted,
 			Applied: kvv1.Applied_APPLIED_NO,
 			Message: fmt.Sprintf("the values in this response exceed max-request-size (%d bytes): read this key separately",
-				s.maxResponseSize),
+				s.cfg.MaxResponseSize),
 		})
 	}
 }

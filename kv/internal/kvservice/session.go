@@ -77,7 +77,7 @@ func toSessionCommand(op *kvv1.Operation) (kv.Command, error) {
 func (s *Service) OpenSession(ctx context.Context, req *kvv1.OpenSessionRequest) (*kvv1.OpenSessionResponse, error) {
 	resp := &kvv1.OpenSessionResponse{}
 	err := s.serve(ctx, kvv1.KV_OpenSession_FullMethodName, req, resp, (*Service).handleOpenSession)
-	return resp, s.errors.Status(err)
+	return resp, s.cfg.Errors.Status(err)
 }
 
 // handleOpenSession is the localHandler for OpenSession.
@@ -130,11 +130,11 @@ func (s *Service) serveSessionCommand(
 	ctx context.Context, method string, req, resp proto.Message, command kv.Command,
 ) error {
 	if command.SessionID == 0 {
-		return s.errors.Status(errNoSession)
+		return s.cfg.Errors.Status(errNoSession)
 	}
 	handle := func(s *Service, ctx context.Context, _, _ proto.Message) error {
 		_, err := s.execute(ctx, command, kvv1.Consistency_CONSISTENCY_UNSPECIFIED)
 		return err
 	}
-	return s.errors.Status(s.serve(ctx, method, req, resp, handle))
+	return s.cfg.Errors.Status(s.serve(ctx, method, req, resp, handle))
 }

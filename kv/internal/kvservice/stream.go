@@ -27,8 +27,8 @@ type operationStream = grpc.BidiStreamingServer[kvv1.StreamRequest, kvv1.StreamR
 // requests on a second one.
 func (s *Service) Stream(stream operationStream) error {
 	ctx := stream.Context()
-	if err := s.errors.CheckCluster(ctx); err != nil {
-		return s.errors.Status(err)
+	if err := s.cfg.Errors.CheckCluster(ctx); err != nil {
+		return s.cfg.Errors.Status(err)
 	}
 	_ = grpc.SetSendCompressor(ctx, encoding.Identity) // a compressed copy wouldn't be counted
 
@@ -36,7 +36,7 @@ func (s *Service) Stream(stream operationStream) error {
 		completed   = make(chan *exchange, maxInFlightPerStream)
 		inFlight    = make(chan struct{}, maxInFlightPerStream) // a semaphore
 		receiveDone = make(chan error, 1)
-		relay       = s.forwarder.NewRelay(ctx, s.estimateResponseSize, s.leaderWait)
+		relay       = s.cfg.Forwarder.NewRelay(ctx, s.estimateResponseSize, s.cfg.LeaderWait)
 		reserved    = make(chan error, 1)
 	)
 	go func() { receiveDone <- s.receiveLoop(stream, relay, completed, inFlight) }()
@@ -77,7 +77,7 @@ func (s *Service) Stream(stream operationStream) error {
 			}
 			<-inFlight
 		case err := <-relay.Failed():
-			return s.errors.Status(err)
+			return s.cfg.Errors.Status(err)
 		case endErr = <-receiveDone:
 			receiveDone = nil
 		case <-stopping:
@@ -87,7 +87,7 @@ func (s *Service) Stream(stream operationStream) error {
 				endErr = replica.ErrStopped
 			}
 		case <-ctx.Done():
-			return s.errors.Status(rpcerror.Interrupted(ctx.Err(), "writes without a response may have been applied"))
+			return s.cfg.Errors.Status(rpcerror.Interrupted(ctx.Err(), "writes without a response may have been applied"))
 		}
 	}
 
@@ -98,7 +98,7 @@ func (s *Service) Stream(stream operationStream) error {
 	case isInvalidRequest, errors.Is(endErr, inflight.ErrOverloaded), errors.Is(endErr, replica.ErrStopped):
 		// Every accepted request has been responded to, so the status can say that the rest weren't
 		// applied.
-		return s.errors.Status(endErr)
+		return s.cfg.Errors.Status(endErr)
 	}
 	// gRPC rejected a message and ended the stream. This status has no Outcome detail, so the client
 	// treats the outcome of operations without a response as unknown.
@@ -106,7 +106,7 @@ func (s *Service) Stream(stream operationStream) error {
 }
 
 func (s *Service) estimateResponseSize(req *kvv1.StreamRequest) int64 {
-	return metering.EstimateResponseSize(req, s.store)
+	return metering.EstimateResponseSize(req, s.cfg.Store)
 }
 
 // receiveLoop forwards each request or starts an exchange for it. It returns the error that ended
@@ -146,9 +146,9 @@ func (s *Service) receiveLoop(
 		x.failFast = failFast
 		x.flight = flight
 		x.requestRoom = room
-		x.errors = s.errors
+		x.errors = s.cfg.Errors
 		x.completed = completed
-		x.start(s.replica, req)
+		x.start(s.cfg.Replica, req)
 	}
 }
 

@@ -117,17 +117,17 @@ func (x *exchange) readValues(s *Service) int64 {
 			read, err := s.get(j.readKey)
 			fillResult(result, &read)
 			if err != nil {
-				result.Error = s.errors.OperationError(err)
+				result.Error = s.cfg.Errors.OperationError(err)
 			}
 			result.Leader = s.leaderHintFor(j.isLeaseRead)
 		}
 		if j.heldValue != nil {
-			result.Value, result.ValueOmitted = j.heldValue.read(s.store)
+			result.Value, result.ValueOmitted = j.heldValue.read(s.cfg.Store)
 		}
 		total += len(result.Value)
 		largest = max(largest, len(result.Value))
 	}
-	return int64(metering.ResultBytes*len(x.results) + min(total, max(largest, s.maxResponseSize)))
+	return int64(metering.ResultBytes*len(x.results) + min(total, max(largest, s.cfg.MaxResponseSize)))
 }
 
 // send sends the completed response, and releases the exchange.

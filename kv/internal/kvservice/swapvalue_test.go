@@ -28,7 +28,7 @@ func TestSwapValue(t *testing.T) {
 	reread := hold(full, "stays")
 	put(t, s, "changes", "new")
 	for v, want := range map[*swapValue][]byte{kept: old, lost: nil, reread: old} {
-		value, omitted := v.read(s.store)
+		value, omitted := v.read(s.cfg.Store)
 		assert.Len(t, value, len(want))
 		assert.Equal(t, want == nil, omitted)
 	}

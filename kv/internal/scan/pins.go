@@ -3,7 +3,6 @@ package scan
 import (
 	"encoding/binary"
 	"fmt"
-	"sync"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -41,19 +40,6 @@ var (
 	errPageTokenMismatch = rpcerror.Invalidf("page_token was issued for a different range")
 )
 
-// pinnedViews keeps the views of the scans in progress, so that all pages of a scan come from the
-// same revision. It is safe for concurrent use.
-type pinnedViews struct {
-	nodeID  uint64
-	firstID uint64        // the IDs of this run start after it
-	ttl     time.Duration // how long a view stays pinned after each page
-
-	mu     sync.Mutex
-	lastID uint64
-	byID   map[uint64]*pinnedView
-	closed bool
-}
-
 type pinnedView struct {
 	view   *kv.View // nil once it has been released to free memory
 	keys   keyRange
@@ -61,13 +47,8 @@ type pinnedView struct {
 	expiry *time.Timer
 }
 
-// newPinnedViews returns an empty set whose IDs start after firstID.
-func newPinnedViews(nodeID, firstID uint64, ttl time.Duration) *pinnedViews {
-	return &pinnedViews{nodeID: nodeID, firstID: firstID, ttl: ttl, lastID: firstID, byID: map[uint64]*pinnedView{}}
-}
-
 // pin stores the view of a scan over keys and returns its ID.
-func (p *pinnedViews) pin(view *kv.View, keys keyRange) uint64 {
+func (p *Pager) pin(view *kv.View, keys keyRange) uint64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.lastID++
@@ -81,16 +62,16 @@ func (p *pinnedViews) pin(view *kv.View, keys keyRange) uint64 {
 		defer p.mu.Unlock()
 		delete(p.byID, id)
 	}
-	p.byID[id] = &pinnedView{view: view, keys: keys, expiry: time.AfterFunc(p.ttl, unpin)}
+	p.byID[id] = &pinnedView{view: view, keys: keys, expiry: time.AfterFunc(p.cfg.PinTime, unpin)}
 	if old := p.byID[id-maxPins]; old != nil && !old.active && old.expiry.Stop() {
-		old.expiry.Reset(min(p.ttl, excessPinTTL))
+		old.expiry.Reset(min(p.cfg.PinTime, excessPinTTL))
 	}
 	return id
 }
 
 // token returns the page token that resumes the scan with the given pin at nextKey.
-func (p *pinnedViews) token(id uint64, nextKey []byte) []byte {
-	token := binary.BigEndian.AppendUint64(nil, p.nodeID)
+func (p *Pager) token(id uint64, nextKey []byte) []byte {
+	token := binary.BigEndian.AppendUint64(nil, p.cfg.NodeID)
 	token = binary.BigEndian.AppendUint64(token, id)
 	return append(token, nextKey...)
 }
@@ -104,7 +85,7 @@ func Issuer(token []byte) uint64 {
 }
 
 // resume validates a page token for a scan over keys, renews its pin and returns where to continue.
-func (p *pinnedViews) resume(token []byte, keys keyRange) (id uint64, nextKey []byte, view *kv.View, err error) {
+func (p *Pager) resume(token []byte, keys keyRange) (id uint64, nextKey []byte, view *kv.View, err error) {
 	if len(token) < pageTokenHeaderSize {
 		return 0, nil, nil, errPageTokenInvalid
 	}
@@ -127,19 +108,19 @@ func (p *pinnedViews) resume(token []byte, keys keyRange) (id uint64, nextKey []
 		return 0, nil, nil, p.expiredError(token, id)
 	}
 	pinned.active = true
-	pinned.expiry.Reset(p.ttl)
+	pinned.expiry.Reset(p.cfg.PinTime)
 	return id, nextKey, pinned.view, nil
 }
 
 // expiredError returns the error for a token whose pin is gone. Nothing is kept of such a pin, so the
 // error names every limit that may have ended it. p.mu must be held.
-func (p *pinnedViews) expiredError(token []byte, id uint64) error {
+func (p *Pager) expiredError(token []byte, id uint64) error {
 	age := p.lastID - id // in scans; wraps around like the IDs
-	if p.closed || Issuer(token) != p.nodeID || age >= p.lastID-p.firstID {
+	if p.closed || Issuer(token) != p.cfg.NodeID || age >= p.lastID-p.cfg.RunID {
 		return errPageTokenUnknown
 	}
-	message := fmt.Sprintf("page token expired: it is valid for scan-pin-time=%v after each page", p.ttl)
-	if age >= maxPins && p.ttl > excessPinTTL {
+	message := fmt.Sprintf("page token expired: it is valid for scan-pin-time=%v after each page", p.cfg.PinTime)
+	if age >= maxPins && p.cfg.PinTime > excessPinTTL {
 		message += fmt.Sprintf(", but a scan on its first or last page ends %v after %d newer scans have started",
 			excessPinTTL, maxPins)
 	}
@@ -149,7 +130,7 @@ func (p *pinnedViews) expiredError(token []byte, id uint64) error {
 
 // finish records that a scan has reached its last page. Its view stays pinned only in case the client
 // has to ask for that page again.
-func (p *pinnedViews) finish(id uint64) {
+func (p *Pager) finish(id uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if pinned := p.byID[id]; pinned != nil {
@@ -159,7 +140,7 @@ func (p *pinnedViews) finish(id uint64) {
 
 // release drops the views of the selected scans, whose next page then fails. It reports whether there
 // were any.
-func (p *pinnedViews) release(isSelected func(*pinnedView) bool) (released bool) {
+func (p *Pager) release(isSelected func(*pinnedView) bool) (released bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, pinned := range p.byID {
@@ -171,8 +152,8 @@ func (p *pinnedViews) release(isSelected func(*pinnedView) bool) (released bool)
 	return released
 }
 
-// close unpins all views. Views that are pinned afterward expire immediately.
-func (p *pinnedViews) close() {
+// Close ends all scans. The tokens of scans that start afterward expire immediately.
+func (p *Pager) Close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.closed = true

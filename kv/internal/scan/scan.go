@@ -6,6 +6,7 @@
 package scan
 
 import (
+	"sync"
 	"time"
 
 	"raftlab/kv"
@@ -30,18 +31,24 @@ type Config struct {
 	PinTime time.Duration
 }
 
-// Pager serves the pages of one node's scans. It is safe for concurrent use.
+// Pager serves the pages of one node's scans. It keeps the views of the scans in progress, so that all
+// pages of a scan come from the same revision. It is safe for concurrent use.
 //
 // Its methods take requests that have been validated. The keys and values in their responses belong
 // to the store, and their errors are of type *rpcerror.Error.
 type Pager struct {
-	pins        *pinnedViews
+	cfg         Config
 	maxPageKeys int
+
+	mu     sync.Mutex
+	lastID uint64 // the IDs of the pins start after cfg.RunID
+	byID   map[uint64]*pinnedView
+	closed bool
 }
 
 // NewPager returns a pager without any scans. The caller must close it.
 func NewPager(cfg Config) *Pager {
-	return &Pager{pins: newPinnedViews(cfg.NodeID, cfg.RunID, cfg.PinTime), maxPageKeys: MaxPageKeys}
+	return &Pager{cfg: cfg, maxPageKeys: MaxPageKeys, lastID: cfg.RunID, byID: map[uint64]*pinnedView{}}
 }
 
 // FirstPage starts a scan of view, which it pins if more pages follow.
@@ -49,7 +56,7 @@ func (p *Pager) FirstPage(view *kv.View, req *kvv1.ScanRequest) *kvv1.ScanRespon
 	keys := rangeOf(req)
 	resp, nextKey := p.readPage(view, keys, req)
 	if nextKey != nil {
-		resp.NextPageToken = p.pins.token(p.pins.pin(view, keys), nextKey)
+		resp.NextPageToken = p.token(p.pin(view, keys), nextKey)
 	}
 	return resp
 }
@@ -60,7 +67,7 @@ func (p *Pager) FirstPage(view *kv.View, req *kvv1.ScanRequest) *kvv1.ScanRespon
 func (p *Pager) NextPage(req *kvv1.ScanRequest) (*kvv1.ScanResponse, error) {
 	keys := rangeOf(req)
 	token := req.GetPageToken()
-	pinID, start, view, err := p.pins.resume(token, keys)
+	pinID, start, view, err := p.resume(token, keys)
 	if err != nil {
 		return nil, err
 	}
@@ -71,9 +78,9 @@ func (p *Pager) NextPage(req *kvv1.ScanRequest) (*kvv1.ScanResponse, error) {
 
 	resp, nextKey := p.readPage(view, keyRange{start: start, end: keys.end}, req)
 	if nextKey == nil {
-		p.pins.finish(pinID)
+		p.finish(pinID)
 	} else {
-		resp.NextPageToken = p.pins.token(pinID, nextKey)
+		resp.NextPageToken = p.token(pinID, nextKey)
 	}
 	return resp, nil
 }
@@ -116,17 +123,14 @@ func (p *Pager) readPage(
 // ReleaseIdle is like [Pager.ReleaseOutdated] for the scans that no client seems to continue: those
 // that are on their first page or have reached their last.
 func (p *Pager) ReleaseIdle(revision uint64) bool {
-	return p.pins.release(func(v *pinnedView) bool { return !v.active && v.view.State().Revision < revision })
+	return p.release(func(v *pinnedView) bool { return !v.active && v.view.State().Revision < revision })
 }
 
 // ReleaseOutdated ends the scans of revisions before the given one to free memory, and reports
 // whether there were any. Their next pages fail.
 func (p *Pager) ReleaseOutdated(revision uint64) bool {
-	return p.pins.release(func(v *pinnedView) bool { return v.view.State().Revision < revision })
+	return p.release(func(v *pinnedView) bool { return v.view.State().Revision < revision })
 }
 
 // ReleaseAll is like [Pager.ReleaseOutdated] for all scans.
-func (p *Pager) ReleaseAll() { p.pins.release(func(*pinnedView) bool { return true }) }
-
-// Close ends all scans. The tokens of scans that start afterward expire immediately.
-func (p *Pager) Close() { p.pins.close() }
+func (p *Pager) ReleaseAll() { p.release(func(*pinnedView) bool { return true }) }

@@ -173,7 +173,7 @@ func TestScanThatStopsAtItsLimit(t *testing.T) {
 	require.NoError(t, err)
 	assert.Len(t, resp.GetItems(), 5)
 	assert.Empty(t, resp.GetNextPageToken())
-	assert.Empty(t, s.pins.byID)
+	assert.Empty(t, s.byID)
 
 	// The node's own page size of 10 cuts this one short.
 	resp, err = s.page(&kvv1.ScanRequest{Limit: 15, StopAtLimit: true})
@@ -183,7 +183,7 @@ func TestScanThatStopsAtItsLimit(t *testing.T) {
 	require.NoError(t, err)
 	assert.Len(t, resp.GetItems(), 5)
 	assert.Empty(t, resp.GetNextPageToken())
-	assert.False(t, s.pins.release(func(p *pinnedView) bool { return p.active }), "the scan is still active")
+	assert.False(t, s.release(func(p *pinnedView) bool { return p.active }), "the scan is still active")
 }
 
 func TestPageTokens(t *testing.T) {
@@ -212,22 +212,22 @@ func TestPageTokens(t *testing.T) {
 		kvtest.RequireStatus(t, next(append(token[:pageTokenHeaderSize:pageTokenHeaderSize], "zzz"...)),
 			codes.InvalidArgument, notApplied, "page_token was not issued by Scan")
 		kvtest.RequireStatus(t, next(token[:5]), codes.InvalidArgument, notApplied, "page_token was not issued by Scan")
-		other := newPinnedViews(2, 8, time.Minute)
+		other := NewPager(Config{NodeID: 2, RunID: 8, PinTime: time.Minute})
 		kvtest.RequireStatus(t, next(other.token(1, []byte("k05"))), codes.FailedPrecondition, notApplied, expired)
 
 		// Each page renews the pin.
 		for range 3 {
-			time.Sleep(s.pins.ttl - time.Second)
+			time.Sleep(s.cfg.PinTime - time.Second)
 			require.NoError(t, next(token))
 		}
-		time.Sleep(s.pins.ttl)
+		time.Sleep(s.cfg.PinTime)
 		synctest.Wait()
 		const limit = "page token expired: it is valid for scan-pin-time=%v after each page%s; " +
 			"restart the scan, and renew the token while you process a page"
-		kvtest.RequireStatus(t, next(token), codes.FailedPrecondition, notApplied, fmt.Sprintf(limit, s.pins.ttl, ""))
-		earlierRun := s.pins.token(s.pins.firstID, []byte("k05"))
+		kvtest.RequireStatus(t, next(token), codes.FailedPrecondition, notApplied, fmt.Sprintf(limit, s.cfg.PinTime, ""))
+		earlierRun := s.token(s.cfg.RunID, []byte("k05"))
 		kvtest.RequireStatus(t, next(earlierRun), codes.FailedPrecondition, notApplied, expired)
-		n := len(s.pins.byID)
+		n := len(s.byID)
 		assert.Equal(t, 0, n, "%d views are still pinned", n)
 
 		// The first pages of other scans evict neither a scan that is in progress, however slow, nor one
@@ -235,7 +235,7 @@ func TestPageTokens(t *testing.T) {
 		slow := first()
 		require.NoError(t, next(slow))
 		for range 3 {
-			time.Sleep(s.pins.ttl / 2)
+			time.Sleep(s.cfg.PinTime / 2)
 			startTime := first()
 			for range 2 * maxPins {
 				first()
@@ -252,8 +252,8 @@ func TestPageTokens(t *testing.T) {
 		synctest.Wait()
 		const guard = ", but a scan on its first or last page ends 1s after 64 newer scans have started"
 		kvtest.RequireStatus(t, next(crowdedOut), codes.FailedPrecondition, notApplied,
-			fmt.Sprintf(limit, s.pins.ttl, guard))
-		if n := len(s.pins.byID); n > maxPins+4 {
+			fmt.Sprintf(limit, s.cfg.PinTime, guard))
+		if n := len(s.byID); n > maxPins+4 {
 			t.Errorf("%d views are pinned, more than %d", n, maxPins+4)
 		}
 		renewed, err := s.page(&kvv1.ScanRequest{Prefix: []byte("k"), PageToken: slow, Renew: true})
@@ -300,8 +300,8 @@ func TestRelease(t *testing.T) {
 }
 
 func FuzzPageToken(f *testing.F) {
-	p := newPinnedViews(1, 7, time.Hour)
-	f.Cleanup(p.close)
+	p := NewPager(Config{NodeID: 1, RunID: 7, PinTime: time.Hour})
+	f.Cleanup(p.Close)
 	id := p.pin(kv.NewStore().View(), keyRange{start: []byte("a"), end: []byte("b")})
 	f.Add(p.token(id, []byte("aa")))
 	f.Add(p.token(id, []byte("c")))
