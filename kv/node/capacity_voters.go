@@ -81,13 +81,14 @@ func (c *capacityMonitor) pollVoters(ctx context.Context, voters voterCapacities
 			continue
 		}
 		polls.Go(func() {
-			status, _ := c.dialer.status(pollCtx, id, member.GetAddress()) // nil after any error
+			status, _ := c.dialer.status(pollCtx, id, member.GetAddress(), &clusterv1.StatusRequest{}) // nil after any error
 			record(id, status)
 			if status.GetWriteRejection() == "" {
 				return
 			}
 			waits.Go(func() {
-				if status, err := c.dialer.statusWithRoom(pollCtx, id, member.GetAddress()); err == nil {
+				req := &clusterv1.StatusRequest{WaitForRoom: true}
+				if status, err := c.dialer.status(pollCtx, id, member.GetAddress(), req); err == nil {
 					record(id, status)
 				}
 			})

@@ -13,7 +13,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"raftlab/internal/dial"
-	"raftlab/kv"
 	"raftlab/kv/internal/forward"
 	"raftlab/kv/internal/replica"
 	"raftlab/kv/internal/rpcerror"
@@ -21,26 +20,15 @@ import (
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 	"raftlab/transport"
-	"raftlab/transport/auth"
 )
 
 // clusterService implements raftlab.cluster.v1.Cluster.
 type clusterService struct {
 	clusterv1.UnimplementedClusterServer
+	*Node
 
-	cfg         Config
-	certificate *auth.Certificate // nil without TLS
-	member      *localMember
-	replica     *replica.Replica
-	store       *kv.Store
-	keeper      *membershipKeeper
-	dialer      *nodeDialer
-	forwarder   *forward.Forwarder
-	status      func(context.Context) (*clusterv1.StatusResponse, error) // collects the node's status
-	activity    func(since time.Time) *clusterv1.Activity
-	waitForRoom func(context.Context)
-	errors      rpcerror.Translator
-	leaderWait  time.Duration // how long a change waits for a leader that it can be forwarded to
+	errors     rpcerror.Translator
+	leaderWait time.Duration // how long a change waits for a leader that it can be forwarded to
 }
 
 // Init implements clusterv1.ClusterServer. It returns once the cluster's first entry is durable

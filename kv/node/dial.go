@@ -36,16 +36,7 @@ func (d *nodeDialer) describe(ctx context.Context, id uint64, address string) (*
 }
 
 // status calls Status on the node at a client address; see nodeDialer.options for id.
-func (d *nodeDialer) status(ctx context.Context, id uint64, address string) (*clusterv1.StatusResponse, error) {
-	return d.callStatus(ctx, id, address, &clusterv1.StatusRequest{})
-}
-
-// statusWithRoom is like status, but waits while that node is full.
-func (d *nodeDialer) statusWithRoom(ctx context.Context, id uint64, address string) (*clusterv1.StatusResponse, error) {
-	return d.callStatus(ctx, id, address, &clusterv1.StatusRequest{WaitForRoom: true})
-}
-
-func (d *nodeDialer) callStatus(
+func (d *nodeDialer) status(
 	ctx context.Context, id uint64, address string, req *clusterv1.StatusRequest,
 ) (*clusterv1.StatusResponse, error) {
 	conn, err := dial.To(address, d.options(id)...)

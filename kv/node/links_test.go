@@ -81,7 +81,7 @@ func TestCallsBetweenNodesAreDelayed(t *testing.T) {
 		isDelayed("put", errorOf(m.kv.Put(ctx, &kvv1.PutRequest{Key: []byte("a")})))
 		isDelayed("scan", errorOf(m.kv.Scan(ctx, &kvv1.ScanRequest{PageToken: page.GetNextPageToken()})))
 		isDelayed("session", errorOf(m.kv.OpenSession(ctx, &kvv1.OpenSessionRequest{})))
-		isDelayed("status", errorOf(m.dialer.status(ctx, l.leader.ID(), l.leader.Addr())))
+		isDelayed("status", errorOf(m.dialer.status(ctx, l.leader.ID(), l.leader.Addr(), &clusterv1.StatusRequest{})))
 		isDelayed("describe without an ID", errorOf(m.dialer.describe(ctx, 0, l.leader.Addr())))
 
 		stream, err := m.kv.Stream(ctx)

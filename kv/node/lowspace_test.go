@@ -14,6 +14,7 @@ import (
 	"raftlab/internal/testutil"
 	"raftlab/kv/internal/replica"
 	"raftlab/kv/internal/storage/storagetest"
+	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
@@ -234,7 +235,7 @@ func TestWaitForRoomEndsWhenTheNodeStops(t *testing.T) {
 		returned := make(chan struct{})
 		go func() {
 			defer close(returned)
-			_, _ = c.members[0].dialer.statusWithRoom(t.Context(), full.ID(), full.Addr())
+			_, _ = c.members[0].dialer.status(t.Context(), full.ID(), full.Addr(), &clusterv1.StatusRequest{WaitForRoom: true})
 		}()
 		time.Sleep(time.Minute / 4)
 		select {

@@ -15,6 +15,7 @@ import (
 
 	"raftlab/internal/dial"
 	"raftlab/kv/internal/replica"
+	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
@@ -144,7 +145,7 @@ func (k *membershipKeeper) fetchMembership(
 			continue
 		}
 		ctx, cancel := context.WithTimeout(ctx, memberRPCTimeout)
-		remote, err := k.dialer.status(ctx, member.GetId(), member.GetAddress())
+		remote, err := k.dialer.status(ctx, member.GetId(), member.GetAddress(), &clusterv1.StatusRequest{})
 		cancel()
 
 		isExpectedNode := remote.GetClusterId() == local.GetClusterId() &&

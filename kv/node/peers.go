@@ -17,11 +17,13 @@ import (
 	"raftlab/transport"
 )
 
-// peerHandler passes messages and events from the transport to the replica.
+// peerHandler passes messages and events from the transport to the replica, which takes the reports
+// about peers directly.
 type peerHandler struct {
-	member  *localMember
-	replica *replica.Replica
-	fail    func(error) // stops the node
+	*replica.Replica
+
+	member *localMember
+	fail   func(error) // stops the node
 
 	admitSnapshot func(*raftpb.Message) error // see capacityMonitor.admitSnapshot
 }
@@ -35,7 +37,7 @@ func (h peerHandler) Identity() transport.Identity {
 		NodeID:      h.member.self.GetId(),
 		Incarnation: h.member.self.GetIncarnation(),
 		PeerAddress: h.member.self.GetPeerAddress(),
-		SoleMember:  len(h.replica.Membership().GetNodes()) == 1,
+		SoleMember:  len(h.Membership().GetNodes()) == 1,
 	}
 }
 
@@ -46,26 +48,12 @@ func (h peerHandler) Step(clusterID uint64, m *raftpb.Message) error {
 	}
 	// An empty log accepts only an append that starts at the first entry.
 	startsLog := m.GetType() == raftpb.MsgApp && m.GetIndex() == 0 && len(m.GetEntries()) > 0
-	return h.member.runInCluster(clusterID, startsLog, func() { h.replica.Step(m) })
+	return h.member.runInCluster(clusterID, startsLog, func() { h.Replica.Step(m) })
 }
-
-// ReportUnreachable implements transport.Handler.
-func (h peerHandler) ReportUnreachable(id uint64) { h.replica.ReportUnreachable(id) }
-
-// ReportAppendsLost implements transport.Handler.
-func (h peerHandler) ReportAppendsLost(id uint64, reason string) {
-	h.replica.ReportAppendsLost(id, reason)
-}
-
-// SuspectCrash implements transport.Handler.
-func (h peerHandler) SuspectCrash(id uint64) { h.replica.SuspectCrash(id) }
-
-// ReportSnapshot implements transport.Handler.
-func (h peerHandler) ReportSnapshot(id uint64, ok bool) { h.replica.ReportSnapshot(id, ok) }
 
 // OpenSnapshot implements transport.Handler.
 func (h peerHandler) OpenSnapshot(m *raftpb.Message, resumes bool) (io.WriterTo, error) {
-	data, ok := h.replica.OpenSnapshot(m, resumes)
+	data, ok := h.Replica.OpenSnapshot(m, resumes)
 	if !ok {
 		return nil, transport.ErrSnapshotReleased
 	}
@@ -77,7 +65,7 @@ func (h peerHandler) AcceptSnapshot(clusterID uint64, m *raftpb.Message) (transp
 	if err := h.member.runInCluster(clusterID, true, func() {}); err != nil {
 		return nil, err
 	}
-	sink, err := h.replica.AcceptSnapshot(m)
+	sink, err := h.Replica.AcceptSnapshot(m)
 	if err != nil {
 		return nil, err // avoid a non-nil interface that holds a nil pointer
 	}
@@ -91,7 +79,7 @@ func (h peerHandler) AcceptSnapshot(clusterID uint64, m *raftpb.Message) (transp
 }
 
 // SetMaxEntrySize implements transport.Handler.
-func (h peerHandler) SetMaxEntrySize(bytes uint64) { h.replica.SetMaxEntryBytes(bytes) }
+func (h peerHandler) SetMaxEntrySize(bytes uint64) { h.SetMaxEntryBytes(bytes) }
 
 // ReportRejected implements transport.Handler. The cluster has rejected this node because it
 // depends on data that the node has lost, so the node must stop.

@@ -82,15 +82,8 @@ func (n *Node) recordRole(role raft.StateType, term uint64) {
 	n.recorder.SetRole(recordedRoles[role], term)
 }
 
-// recordedWAL tells the recorder of each write.
-type recordedWAL struct {
-	walAdapter
-
-	recorder *recorder.Recorder
-}
-
-// Write implements replica.WAL.
-func (w recordedWAL) Write(appends []*raftpb.Message) error {
+// Write implements replica.WAL, and tells the recorder of each write.
+func (w walAdapter) Write(appends []*raftpb.Message) error {
 	if !w.recorder.IsOn() {
 		return w.Disk.Write(appends)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"raftlab/internal/recorder"
 	"raftlab/internal/shaper"
 	"raftlab/internal/timer"
 	"raftlab/kv"
@@ -123,7 +124,11 @@ func lowerLeasePromise(ctx context.Context, cfg replica.Config, disk *storage.Di
 }
 
 // walAdapter adapts storage.Disk to replica.WAL.
-type walAdapter struct{ *storage.Disk }
+type walAdapter struct {
+	*storage.Disk
+
+	recorder *recorder.Recorder
+}
 
 // CreateSnapshot implements replica.WAL.
 func (w walAdapter) CreateSnapshot() (replica.SnapshotFile, error) {

@@ -182,7 +182,7 @@ func TestOnlyAFailedWriteMeansThatTheDiskIsFull(t *testing.T) {
 			}
 			return nil
 		}
-		file, err := walAdapter{disk}.CreateSnapshot()
+		file, err := walAdapter{Disk: disk}.CreateSnapshot()
 		require.NoError(t, err)
 		_, err = file.Write(make([]byte, 9<<20))
 		require.ErrorIs(t, err, syscall.ENOSPC, kind)
