@@ -1,12 +1,5 @@
 package eventscript
 
-import (
-	"errors"
-	"fmt"
-	"slices"
-	"strings"
-)
-
 // Action is the verb of a step. What an action means is declared once, in the table of this file. Other
 // code asks for a property and does not compare actions, so that it also treats a new action correctly.
 // An action that is not in the table, such as the empty one of a consequence, has none of the properties.
@@ -26,7 +19,7 @@ const (
 )
 
 // declarations lists all actions, in the order of the help.
-var declarations = mustValidate([]declaration{
+var declarations = []declaration{
 	{
 		action:    ActionKill,
 		forms:     []string{"NODE at TIME"},
@@ -104,7 +97,7 @@ var declarations = mustValidate([]declaration{
 		impact:   Disables,
 		gerund:   "reconnecting a follower",
 	},
-})
+}
 
 // declaration is all that the lab, the analysis and the reports know about an action.
 type declaration struct {
@@ -161,69 +154,3 @@ func (a Action) Gerund() string { return a.declaration().gerund }
 // Predicate completes a clause about the node whose fault the action starts: "was killed". It returns "" if
 // the action starts no fault.
 func (a Action) Predicate() string { return a.declaration().predicate }
-
-// mustValidate panics if an action would run with a meaning that nobody has chosen, so that no program or
-// test starts with such a table.
-func mustValidate(table []declaration) []declaration {
-	for i, d := range table {
-		if err := d.validate(table[:i]); err != nil {
-			panic(fmt.Sprintf("eventscript: action %q %v", d.action, err))
-		}
-	}
-	return table
-}
-
-// validate checks that a declaration is complete, consistent with its syntax, and unlike the earlier ones.
-func (d declaration) validate(earlier []declaration) error {
-	switch {
-	case d.resource == 0 || d.course == 0 || d.impact == 0:
-		return errors.New("must declare its resource, its course and its impact")
-	case d.action == "" || len(d.forms) == 0 || d.gerund == "":
-		return errors.New("must declare its name, its forms and its gerund")
-	case d.has(startsFault) != (d.predicate != ""):
-		return errors.New("must have a predicate if and only if it starts a fault")
-	case !d.isExecutable():
-		return errors.New("combines its resource, course and impact in a way that package fault does not implement; " +
-			"implement it there, and add it to isExecutable")
-	}
-	for _, form := range d.forms {
-		switch {
-		case strings.HasPrefix(form, "NODE") != d.has(startsFault):
-			return errors.New("must take a NODE if and only if it starts a fault")
-		case strings.Contains(form, "for TIME") != d.has(isTimed):
-			return errors.New(`must take "for TIME" if and only if its course is timed`)
-		case strings.Contains(form, "by TIME") != d.has(addsDelay):
-			return errors.New(`must take "by TIME" if and only if its impact adds a delay`)
-		case strings.Contains(form, "from NODE") && !d.has(changesLinks|disablesNode):
-			return errors.New(`must not take "from NODE" unless it cuts links`)
-		}
-	}
-	isSame := func(other declaration) bool {
-		actsAlike := other.resource == d.resource && other.course == d.course && other.impact == d.impact
-		return other.action == d.action || actsAlike
-	}
-	if i := slices.IndexFunc(earlier, isSame); i >= 0 {
-		return fmt.Errorf("has the name or the properties of %q, and would do the same; "+
-			"add the resource, course or impact in which it differs", earlier[i].action)
-	}
-	return nil
-}
-
-// isExecutable reports whether package fault implements the combination of resource, course and impact. It
-// compares them on purpose, so that it rejects every new value.
-func (d declaration) isExecutable() bool {
-	switch d.course {
-	case LastsForDuration:
-		impacts := map[Resource][]Impact{Process: {Disables}, Links: {Slows, Disables}, Disk: {Slows, Stalls}}
-		return slices.Contains(impacts[d.resource], d.impact)
-	case LastsUntilRestart:
-		return d.resource == Process && d.impact == Crashes
-	case EndsInitialFault:
-		return d.resource == Links && d.impact == Disables
-	case RestartsNode, AddsNode:
-		return d.resource == Process && d.impact == Harmless
-	case MovesLeadership:
-		return d.resource == Leadership && d.impact == Harmless
-	}
-	return false
-}

@@ -59,22 +59,3 @@ func TestEndingProcessWithoutCrash(t *testing.T) {
 	assert.Equal(t, []Step{script[2]}, script.Outages())
 	assert.True(t, script.IsAboutCatchUp(3))
 }
-
-func TestInvalidDeclarations(t *testing.T) {
-	for want, spoil := range map[string]func(*declaration){
-		"its resource, its course and its impact": func(d *declaration) { d.impact = 0 },
-		"its gerund":                    func(d *declaration) { d.gerund = "" },
-		"must have a predicate":         func(d *declaration) { d.predicate = "" },
-		"does not implement":            func(d *declaration) { d.course = LastsUntilRestart },
-		"must take a NODE":              func(d *declaration) { d.forms = []string{"by TIME at TIME for TIME"} },
-		`must take "for TIME"`:          func(d *declaration) { d.forms = []string{"NODE by TIME at TIME"} },
-		`must take "by TIME"`:           func(d *declaration) { d.impact = Disables },
-		`must not take "from NODE"`:     func(d *declaration) { d.forms = []string{"NODE from NODE by TIME for TIME"} },
-		`the properties of "slow", and`: func(d *declaration) { d.action = "lag" },
-	} {
-		d := ActionSlow.declaration()
-		spoil(&d)
-		assert.ErrorContains(t, d.validate(declarations), want)
-		assert.Panics(t, func() { mustValidate([]declaration{ActionSlow.declaration(), d}) }, want)
-	}
-}

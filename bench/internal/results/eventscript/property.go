@@ -23,7 +23,6 @@ const (
 	addsNode
 	movesLeadership
 
-	isHarmless
 	addsDelay
 	holdsBackNode
 	disablesNode
@@ -66,13 +65,13 @@ const (
 )
 
 // Impact is what a fault does to its node while it lasts. It decides whether a trial measures downtime, an
-// election and a catch-up. The zero value is invalid.
+// election and a catch-up.
 type Impact property
 
 // The impacts of an action, from the least to the most severe.
 const (
 	// Harmless is the impact of an action that is not a fault.
-	Harmless = Impact(isHarmless)
+	Harmless = Impact(0)
 	// Slows adds the step's delay to the resource. The node still has to keep up, so it has no catch-up.
 	Slows = Impact(addsDelay)
 	// Stalls keeps the node from appending to its log, so it has to catch up afterward. It still responds to
