@@ -3,22 +3,16 @@ package rundir
 import (
 	"bufio"
 	"bytes"
-	"cmp"
 	"encoding/json"
 	"errors"
 	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"syscall"
 
 	"raftlab/bench/internal/results"
 )
-
-// embeddedStruct matches the name of an embedded struct in the path of a field. encoding/json includes it in its
-// errors, although the file does not have it.
-var embeddedStruct = regexp.MustCompile(`\b[A-Z]\w*\.`)
 
 // minSchema is the first schema that every later release reads. It never rises.
 const minSchema = 10
@@ -56,13 +50,8 @@ func Read(dir string) (*results.Run, error) {
 	}
 
 	run := &results.Run{}
-	err = json.Unmarshal(data, run)
-	if typeErr, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		field := cmp.Or(embeddedStruct.ReplaceAllString(typeErr.Field, ""), "the top-level value")
-		return nil, results.Usagef("%s: %s has type %s, not %s", path, field, typeErr.Value, typeErr.Type)
-	}
-	if err != nil {
-		return nil, results.Usagef("%s is truncated or corrupt: %w at byte %d", path, err, len(data))
+	if err := json.Unmarshal(data, run); err != nil {
+		return nil, results.Usagef("%s is truncated or corrupt: %w", path, err)
 	}
 
 	if err := addBatches(run, batches); err != nil {
