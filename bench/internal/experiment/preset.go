@@ -172,7 +172,7 @@ func (e *Experiment) SetPresets(list Presets) error {
 	e.Presets = slices.Clone(list)
 	for _, key := range e.axisKeys() {
 		for i, p := range list {
-			if _, isFixed := p.Settings[key]; isFixed && e.varies(key) {
+			if _, isFixed := p.Settings[key]; isFixed && len(e.valuesOf(key)) > 1 {
 				e.Presets[i].FixedAxes = append(e.Presets[i].FixedAxes, key)
 			}
 		}
@@ -202,13 +202,4 @@ func (m *Matrix) Imitation() (results.Preset, bool) {
 func (m *Matrix) ImitatedRecovery() (results.Preset, bool) {
 	p, ok := m.Imitation()
 	return p, ok && slices.ContainsFunc(m.Measured(), func(v *Variant) bool { return v.IsRaftkv() && v.HasEvents() })
-}
-
-// varies reports whether the experiment's variants differ in a setting. An axis may have only one value.
-func (e *Experiment) varies(key string) bool {
-	distinct := map[string]bool{}
-	for _, values := range e.requestedValues() {
-		distinct[values[key]] = true
-	}
-	return len(distinct) > 1
 }
