@@ -75,8 +75,9 @@ func TestReportOfSeveralRuns(t *testing.T) {
 
 	code, stdout, stderr := raftbench(t.Context(), "report", a, b)
 	require.Equal(t, exitDone, code, stderr)
-	assert.Contains(t, stdout, "1. fake")
-	assert.Contains(t, stdout, "2. fake")
+	_, first, _ := raftbench(t.Context(), "report", a)
+	_, second, _ := raftbench(t.Context(), "report", b)
+	assert.Equal(t, first+"\n"+second, stdout)
 
 	code, _, stderr = raftbench(t.Context(), "report", a, b, "--format", "html")
 	assert.Equal(t, exitUsage, code)

@@ -20,8 +20,8 @@ import (
 const ChecksID = "checks"
 
 // checksSection says how far the results can be trusted.
-func checksSection(reports []*report.Report) doc.Section {
-	return doc.Section{ID: ChecksID, Title: "Checks", Blocks: []doc.Block{briefChecks(reports), fullChecks(reports[0])}}
+func checksSection(r *report.Report) doc.Section {
+	return doc.Section{ID: ChecksID, Title: "Checks", Blocks: []doc.Block{briefChecks(r), fullChecks(r)}}
 }
 
 // Caveats is the small print below the large numbers of a page: a link to the warnings, if there are any.
@@ -33,36 +33,23 @@ func Caveats(numWarnings int) doc.Paragraph {
 	return doc.Paragraph{Text: text, Tone: doc.Soft, Link: "#" + ChecksID, LinkText: text}
 }
 
-// briefChecks lists the violations, warnings and passed checks of all runs. A warning that several
-// runs share appears once.
-func briefChecks(reports []*report.Report) doc.Section {
-	var blocks []doc.Block
-	listed := map[string]bool{}
-	limit := max(1, maxNotes/len(reports))
-	for i, r := range reports {
-		prefix := ""
-		if len(reports) > 1 {
-			prefix = fmt.Sprintf("Experiment %d: ", i+1)
+// briefChecks lists the first few violations and warnings, and the passed checks.
+func briefChecks(r *report.Report) doc.Section {
+	list := func(severity doc.Severity, label string, items []string) doc.Note {
+		note := doc.Note{Severity: severity}
+		for _, item := range items[:min(len(items), maxNotes)] {
+			note.Items = append(note.Items, label+item)
 		}
-		list := func(severity doc.Severity, label string, items []string) doc.Note {
-			note := doc.Note{Severity: severity}
-			items = slices.DeleteFunc(items, func(item string) bool { return listed[item] })
-			for _, item := range items[:min(len(items), limit)] {
-				listed[item] = true
-				note.Items = append(note.Items, prefix+label+item)
-			}
-			if len(items) > limit {
-				note.Items = append(note.Items, fmt.Sprintf("%sThe HTML report has %d more.", prefix, len(items)-limit))
-			}
-			return note
+		if len(items) > maxNotes {
+			note.Items = append(note.Items, fmt.Sprintf("The HTML report has %d more.", len(items)-maxNotes))
 		}
-		blocks = append(blocks,
-			list(doc.Alert, "VIOLATION: ", r.Run.Violations()),
-			list(doc.Warning, "", warningsBesides(r, briefVerdicts(r))),
-			doc.Note{Severity: doc.Passed, Label: strings.TrimSpace(prefix), Text: strings.Join(describePassedChecks(r), " ")},
-		)
+		return note
 	}
-	return doc.InBrief(blocks...)
+	return doc.InBrief(
+		list(doc.Alert, "VIOLATION: ", r.Run.Violations()),
+		list(doc.Warning, "", warningsBesides(r, briefVerdicts(r))),
+		doc.Note{Severity: doc.Passed, Text: strings.Join(describePassedChecks(r), " ")},
+	)
 }
 
 // warningsBesides returns the warnings of a run, except for those that the given sentences quote as the

@@ -1,7 +1,7 @@
 // Package page arranges the sections of a report into a [doc.Document].
 //
-// A report has two forms. [Digest] is the brief one, for the terminal and Markdown, and can cover several runs.
-// [Full] is the HTML page of one run. Both come from the same list of sections, in layout.go: the result, the charts,
+// A report has two forms. [Digest] is the brief one, for the terminal and Markdown.
+// [Full] is the HTML page. Both come from the same list of sections, in layout.go: the result, the charts,
 // the tables, the profiles, and finally the checks and the commands to run next.
 //
 // Each section is one function that returns a [doc.Section], which is empty if it has nothing to say. To add a

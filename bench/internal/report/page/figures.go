@@ -9,11 +9,10 @@ import (
 	"raftlab/bench/internal/report/tables"
 )
 
-// figuresDigest is the [Digest] of a single run that has [report.Findings.Figures]. Its preface consists of
+// figuresDigest is the [Digest] of a run that has [report.Findings.Figures]. Its preface consists of
 // [LoadConditions].
 func figuresDigest(r *report.Report) doc.Document {
-	reports := []*report.Report{r}
-	steps := doc.Commands{Items: localSteps(reports)}
+	steps := doc.Commands{Items: localSteps(r)}
 	steps.Items = append(steps.Items, r.Findings.Commands()...)
 	if step := openLoopStep(r); step.Line != "" {
 		steps.Items = append(steps.Items, step)
@@ -23,7 +22,7 @@ func figuresDigest(r *report.Report) doc.Document {
 		Preface: LoadConditions(r),
 		Sections: slices.Concat(
 			[]doc.Section{briefAccount(r)},
-			figuresSections(r, briefChecks(reports)),
+			figuresSections(r, briefChecks(r)),
 			[]doc.Section{{Blocks: []doc.Block{steps}}},
 		),
 	}

@@ -15,12 +15,12 @@ import (
 )
 
 // describeHardware says what ran on how many cores, and what was simulated.
-func describeHardware(reports ...*report.Report) string {
-	simulation := simulationOf(reports)
+func describeHardware(r *report.Report) string {
+	run := r.Run
+	simulation := results.SimulationOf(run)
 	if simulation.IsTotal() {
 		return simulation.Note()
 	}
-	run := reports[0].Run
 	env := run.Environment
 	processes := "nodes and generator"
 	if len(run.Variants) > 0 && run.Variants[0].Has(param.TopologyExternal) { // if one variant is, all are
@@ -33,18 +33,13 @@ func describeHardware(reports ...*report.Report) string {
 	return phrase.Join(" · ", processes+" on "+hardware, simulation.Note())
 }
 
-// formatHeader returns the first line of a report: the build, the hardware and the total duration.
-func formatHeader(reports ...*report.Report) string {
-	run := reports[0].Run
-	var total time.Duration
-	for _, r := range reports {
-		total += r.Run.Ended.Sub(r.Run.Started)
-	}
+// formatHeader returns the first line of a report: the build, the hardware and the duration.
+func formatHeader(r *report.Report) string {
 	duration := ""
-	if total > 0 {
+	if total := r.Run.Ended.Sub(r.Run.Started); total > 0 {
 		duration = humanize.Seconds(total.Round(time.Second).Seconds())
 	}
-	return phrase.Join(" · ", report.FormatBuild(run.Environment), describeHardware(reports...), duration)
+	return phrase.Join(" · ", report.FormatBuild(r.Run.Environment), describeHardware(r), duration)
 }
 
 // environment identifies the run, and describes the machine and the build in full.
@@ -56,12 +51,4 @@ func environment(r *report.Report) []doc.Property {
 	env := r.Run.Environment
 	program := xslices.Filter(report.Program(env.Program), func(p doc.Property) bool { return p.Value != "" })
 	return slices.Concat(run, program, report.Machine(env))
-}
-
-func simulationOf(reports []*report.Report) *results.Simulation {
-	var runs []*results.Run
-	for _, r := range reports {
-		runs = append(runs, r.Run)
-	}
-	return results.SimulationOf(runs...)
 }

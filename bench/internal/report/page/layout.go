@@ -11,23 +11,19 @@ import (
 	"raftlab/bench/internal/report/plot"
 	"raftlab/bench/internal/report/profiles"
 	"raftlab/bench/internal/report/tables"
-	"raftlab/internal/xslices"
 )
 
 // Limits of the brief report. The page has everything.
 const (
-	maxTableRows = 30 // over all runs
-	maxNotes     = 4  // failures per run; warnings, and violations, over all runs
+	maxTableRows = 30
+	maxNotes     = 4 // of each kind: failures, warnings and violations
 )
 
-// Sections returns the sections about a run, from which other documents can select.
-func Sections(r *report.Report) []doc.Section { return runSections(r, 1, maxTableRows) }
-
-// runSections lists the sections about one of numRuns runs, in the order of every format. Each
+// Sections lists the sections about a run that precede its checks, in the order of every format. Each
 // function decides through doc.Detail where its section appears, and returns an empty one if it has
 // nothing to say.
-func runSections(r *report.Report, numRuns, maxRows int) []doc.Section {
-	result := []doc.Section{doc.InFull(Violations(r.Run)), resultSection(r, numRuns), variantsSection(r, maxRows)}
+func Sections(r *report.Report) []doc.Section {
+	result := []doc.Section{doc.InFull(Violations(r.Run)), resultSection(r), variantsSection(r, maxTableRows)}
 	if r.Findings.OnlyChanges {
 		return append(result, r.Findings.Sections...)
 	}
@@ -37,7 +33,7 @@ func runSections(r *report.Report, numRuns, maxRows int) []doc.Section {
 	}
 	return slices.Concat(
 		result,
-		[]doc.Section{tables.OperationsSection(r, maxRows)},
+		[]doc.Section{tables.OperationsSection(r, maxTableRows)},
 		r.Findings.Sections,
 		[]doc.Section{tables.CeilingSection(r), plot.LagSection(r), plot.TimelinesSection(r)},
 		plot.CurveSections(r, false),
@@ -45,20 +41,11 @@ func runSections(r *report.Report, numRuns, maxRows int) []doc.Section {
 		[]doc.Section{
 			tables.ResourcesSection(r),
 			tables.LoadSection(r),
-			reasonSection(r, numRuns),
-			tables.BriefResourcesSection(r, maxRows),
+			reasonSection(r),
+			tables.BriefResourcesSection(r, maxTableRows),
 			profiles.Section(r),
 		},
 	)
-}
-
-// rowsFor returns how many rows one of several runs gets in the brief report: an equal share, or what the others leave.
-func rowsFor(r *report.Report, reports []*report.Report) int {
-	left := maxTableRows
-	for _, other := range xslices.Without(reports, r) {
-		left -= len(other.Run.MeasuredVariants())
-	}
-	return max(left, maxTableRows/len(reports))
 }
 
 // variantsSection has the tables of variants. The brief report has their conditions above them.
@@ -79,11 +66,6 @@ func Essentials(r *report.Report) []doc.Block {
 	return append([]doc.Block{doc.Conclusions(r.Conclusions()), conditions}, doc.Blocks(tables.Variants(r))...)
 }
 
-// jointSections lists the sections that follow those of the runs, and cover all of them.
-func jointSections(reports ...*report.Report) []doc.Section {
-	return []doc.Section{checksSection(reports), nextStepsSection(reports)}
-}
-
 // Full returns the report of a run as a document for [doc.Document.WriteHTML].
 func Full(r *report.Report) doc.Document {
 	info := &r.Run.Experiment
@@ -92,34 +74,22 @@ func Full(r *report.Report) doc.Document {
 		Parents:  Parents(r),
 		Preface:  []doc.Block{doc.Paragraph{Text: info.Name + " · " + formatHeader(r), Tone: doc.Soft}},
 		Title:    info.Question,
-		Sections: append(Sections(r), jointSections(r)...),
+		Sections: append(Sections(r), checksSection(r), nextStepsSection(r)),
 	}
 }
 
-// Digest returns the reports of one or more runs as a document for the terminal or Markdown: the
-// results of each run, then the checks and warnings, and finally the commands to run next.
-func Digest(reports ...*report.Report) doc.Document {
-	if len(reports) == 1 && reports[0].Findings.Figures != nil {
-		return figuresDigest(reports[0])
+// Digest returns the report of a run as a document for the terminal: its results, then the checks and
+// warnings, and finally the commands to run next.
+func Digest(r *report.Report) doc.Document {
+	if r.Findings.Figures != nil {
+		return figuresDigest(r)
 	}
-	d := doc.Document{
-		Preface: doc.Paragraphs(formatHeader(reports...)),
+
+	title := cmp.Or(r.Run.Experiment.Question, r.Run.Experiment.Name)
+	return doc.Document{
+		Preface:  doc.Paragraphs(formatHeader(r)),
+		Sections: []doc.Section{{Title: title, Blocks: doc.Blocks(Sections(r))}, checksSection(r), nextStepsSection(r)},
 	}
-	for i, r := range reports {
-		title := cmp.Or(r.Run.Experiment.Question, r.Run.Experiment.Name)
-		if len(reports) > 1 {
-			title = fmt.Sprintf("%d. %s", i+1, title)
-		}
-		var blocks []doc.Block
-		if r.Findings.Figures != nil {
-			blocks = append(LoadConditions(r), doc.Blocks(figuresSections(r))...)
-		} else {
-			blocks = doc.Blocks(runSections(r, len(reports), rowsFor(r, reports)))
-		}
-		d.Sections = append(d.Sections, doc.Section{Title: title, Blocks: blocks})
-	}
-	d.Sections = append(d.Sections, jointSections(reports...)...)
-	return d
 }
 
 // InProgress returns the page of a run that is in progress, with the results so far.

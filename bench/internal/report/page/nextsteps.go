@@ -1,7 +1,6 @@
 package page
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -19,14 +18,13 @@ import (
 
 // nextStepsSection points to the HTML report and the profile, and gives the remedies that the run
 // needs. A page also has what it takes to reproduce its run.
-func nextStepsSection(reports []*report.Report) doc.Section {
-	r := reports[0]
-	steps := nextSteps(reports...)
+func nextStepsSection(r *report.Report) doc.Section {
+	steps := nextSteps(r)
 	fold := func(title string, content doc.Block) doc.Fold {
 		return doc.Fold{Title: title, Blocks: []doc.Block{content}}
 	}
 	return doc.Section{ID: "next", Title: "Next steps", Blocks: []doc.Block{
-		doc.InBrief(doc.Commands{Items: append(localSteps(reports), steps...)}),
+		doc.InBrief(doc.Commands{Items: append(localSteps(r), steps...)}),
 		doc.InFull(
 			doc.Commands{Items: steps},
 			fold("Experiment definition", doc.Code(r.Run.Experiment.Source)),
@@ -36,8 +34,8 @@ func nextStepsSection(reports []*report.Report) doc.Section {
 }
 
 // localSteps says how to open the HTML report and the profiles.
-func localSteps(reports []*report.Report) []doc.Command {
-	steps := append(viewSteps(reports), profiles.Steps(reports)...)
+func localSteps(r *report.Report) []doc.Command {
+	steps := append(viewSteps(r), profiles.Steps(r)...)
 	for i := range steps {
 		steps[i].Local = true
 	}
@@ -45,38 +43,27 @@ func localSteps(reports []*report.Report) []doc.Command {
 }
 
 // viewSteps says where the HTML report is.
-func viewSteps(reports []*report.Report) []doc.Command {
-	page := filepath.Join(reports[0].Dir, HTMLFile)
-	if _, err := os.Stat(page); err != nil || reports[0].Dir == "" { // a run that was killed has no page
+func viewSteps(r *report.Report) []doc.Command {
+	page := filepath.Join(r.Dir, HTMLFile)
+	if _, err := os.Stat(page); err != nil || r.Dir == "" { // a run that was killed has no page
 		return nil
 	}
-	location := printable.ShellQuote(page)
-	if len(reports) > 1 {
-		location = HTMLFile + " in each run directory"
-	}
-	return []doc.Command{{Purpose: "Report", Line: location}}
+	return []doc.Command{{Purpose: "Report", Line: printable.ShellQuote(page)}}
 }
 
 // nextSteps returns the commands that the conclusions and the warnings ask for. It returns nil if
 // the run did not record its request.
-func nextSteps(reports ...*report.Report) []doc.Command {
-	if reports[0].Run.Request.Program == "" {
+func nextSteps(r *report.Report) []doc.Command {
+	if r.Run.Request.Program == "" {
 		return nil
 	}
 
-	var steps []doc.Command
-	for i, r := range reports {
-		steps = append(steps, r.Findings.Commands()...)
-		for _, step := range []doc.Command{rerunStep(r), openLoopStep(r)} {
-			if len(reports) > 1 {
-				step.Purpose += fmt.Sprintf(" (experiment %d)", i+1)
-			}
-			if step.Line != "" {
-				steps = append(steps, step)
-			}
+	steps := r.Findings.Commands()
+	for _, step := range []doc.Command{rerunStep(r), openLoopStep(r)} {
+		if step.Line != "" {
+			steps = append(steps, step)
 		}
 	}
-
 	return steps
 }
 

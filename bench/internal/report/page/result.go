@@ -14,12 +14,11 @@ import (
 // ResultID is the ID of the section with the result of a run.
 const ResultID = "result"
 
-// resultSection leads the report about one of numRuns runs with what happened, the conclusions, and whatever limits
-// them. A brief report of several runs has no room for the first.
-func resultSection(r *report.Report, numRuns int) doc.Section {
+// resultSection leads the report with what happened, the conclusions, and whatever limits them.
+func resultSection(r *report.Report) doc.Section {
 	brief := briefResult(r)
 	blocks := []doc.Block{brief, fullResult(r)}
-	if account := briefAccount(r); numRuns == 1 && len(account.Blocks) > 0 {
+	if account := briefAccount(r); len(account.Blocks) > 0 {
 		account.Attached = true
 		brief.Attached = false
 		blocks = []doc.Block{account, brief, fullResult(r)}
@@ -53,7 +52,7 @@ func referToPage(n int, noun string) string {
 	return "The HTML report has " + humanize.Plural(n, noun) + "."
 }
 
-// fullResult also describes the run, which the brief report does once for all runs.
+// fullResult also describes the run, which the brief report does above its tables.
 func fullResult(r *report.Report) doc.Section {
 	conclusions := doc.Conclusions(r.Conclusions())
 	var noResult doc.Paragraph
@@ -124,18 +123,17 @@ func briefConclusions(r *report.Report) (shown []doc.Conclusion, rest string) {
 }
 
 // reasonSection follows the tables of the brief report with the explanation of the first conclusion.
-// A report of several runs has no room for it.
-func reasonSection(r *report.Report, numRuns int) doc.Section {
+func reasonSection(r *report.Report) doc.Section {
 	conclusions := r.Conclusions()
-	if numRuns > 1 || len(conclusions) == 0 || len(conclusions[0].Reasons) == 0 {
+	if len(conclusions) == 0 || len(conclusions[0].Reasons) == 0 {
 		return doc.Section{}
 	}
 	return doc.InBrief(doc.Paragraph{Text: conclusions[0].Reasons[0]})
 }
 
-// SimulationBanner precedes the numbers on a page. It is empty unless one of the runs has simulated variants.
-func SimulationBanner(reports ...*report.Report) doc.Note {
-	label := simulationOf(reports).Label()
+// SimulationBanner precedes the numbers on a page. It is empty unless the run has simulated variants.
+func SimulationBanner(r *report.Report) doc.Note {
+	label := results.SimulationOf(r.Run).Label()
 	if label == "" {
 		return doc.Note{}
 	}

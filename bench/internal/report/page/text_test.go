@@ -60,27 +60,6 @@ func TestTextHasNoControlCharacters(t *testing.T) {
 	assert.False(t, strings.ContainsAny(reporttest.RenderText(t, r), "\x1b\x07\u009b\r"))
 }
 
-// With several runs, as in make bench, each check names its experiment, and a warning that they
-// share appears once.
-func TestTextOfSeveralRuns(t *testing.T) {
-	first := reporttest.TopologyReport()
-	second := reporttest.ChunkSizeReport()
-	first.Summary.Warnings = []warning.Warning{
-		warning.TargetNote.New("note", "the machine was busy"),
-		warning.TargetNote.New("note", "the disk was full"),
-	}
-	second.Summary.Warnings = first.Summary.Warnings[:1]
-	text := reporttest.RenderText(t, first, second)
-	for _, want := range []string{
-		"the machine was busy",
-		"\n  !  Experiment 1: the machine was busy\n",
-		"\n  !  Experiment 1: the disk was full\n",
-		"\n  ✓  Experiment 2: ",
-	} {
-		assert.Equal(t, 1, strings.Count(text, want), "%q in:\n%s", want, text)
-	}
-}
-
 // A latency means little without the rate at which it was measured.
 func TestFixedRateIsShown(t *testing.T) {
 	r := reporttest.LeaderKillReport()
@@ -107,8 +86,7 @@ func TestBriefReportIsAbridged(t *testing.T) {
 	assert.Contains(t, outputs["HTML"], "<li>failure 6</li>")
 }
 
-// make compare has one large run and two small ones, and must show every store.
-func TestLargeRunGetsTheRowsThatOthersLeave(t *testing.T) {
+func TestOnlyALargeTableIsAbridged(t *testing.T) {
 	withVariants := func(n int) *report.Report {
 		b := runtest.NewBuilder(1, results.ExperimentInfo{Axes: []string{"batch-count"}, Repetitions: 4, DurationS: 1})
 		for i := 1; i <= n; i++ {
@@ -118,6 +96,6 @@ func TestLargeRunGetsTheRowsThatOthersLeave(t *testing.T) {
 		return reporttest.NewReport(b.Run)
 	}
 	const abridged = "Only baselines"
-	assert.NotContains(t, page.Digest(withVariants(23), withVariants(3), withVariants(4)).Text(), abridged)
-	assert.Equal(t, 1, strings.Count(page.Digest(withVariants(24), withVariants(3), withVariants(4)).Text(), abridged))
+	assert.NotContains(t, page.Digest(withVariants(30)).Text(), abridged)
+	assert.Equal(t, 1, strings.Count(page.Digest(withVariants(31)).Text(), abridged))
 }

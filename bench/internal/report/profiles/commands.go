@@ -77,30 +77,18 @@ func diffCommand(runDir string, p *answer.Profiles) string {
 	return PprofViewer + " -diff_base " + printable.ShellQuote(baseline) + " " + printable.ShellQuote(variant)
 }
 
-// Steps returns, for each run, the command that opens the CPU profile of its baseline's leader.
+// Steps returns the command that opens the CPU profile of the baseline's leader.
 // For a run that recorded another kind of profile, it returns those of all profiled variants.
-func Steps(reports []*report.Report) []doc.Command {
-	var steps []doc.Command
-	for i, r := range reports {
-		var ofRun string
-		if len(reports) > 1 {
-			ofRun = fmt.Sprintf(" of experiment %d", i+1)
-		}
-		for _, step := range OtherCommands(r, "") {
-			step.Purpose += ofRun
-			steps = append(steps, step)
-		}
-		dir := LeaderDir(r)
-		if dir == "" {
-			continue
-		}
-		name := "Profile" + ofRun
-		if leader := r.Summary.Profiles.Leaders[0]; leader.FewSamples {
-			name += fmt.Sprintf(" (only %d samples)", leader.Samples)
-		}
-		file := filepath.Join(dir, results.CPUProfileFile)
-		line := PprofViewer + " " + printable.ShellQuote(file)
-		steps = append(steps, doc.Command{Purpose: name, Line: line})
+func Steps(r *report.Report) []doc.Command {
+	dir := LeaderDir(r)
+	if dir == "" {
+		return OtherCommands(r, "")
 	}
-	return steps
+
+	name := "Profile"
+	if leader := r.Summary.Profiles.Leaders[0]; leader.FewSamples {
+		name += fmt.Sprintf(" (only %d samples)", leader.Samples)
+	}
+	file := filepath.Join(dir, results.CPUProfileFile)
+	return []doc.Command{{Purpose: name, Line: PprofViewer + " " + printable.ShellQuote(file)}}
 }

@@ -188,7 +188,7 @@ func TestLab(t *testing.T) {
 			truth:  groundTruth{LosesWrites: "cache=large", HealsAfter: 25 * time.Second},
 			args:   "quick quick --set op=put --set clients=4 --vary cache=off,large",
 			code:   1,
-			advice: "Experiment 1: VIOLATION: .* ✓ Experiment 2: ",
+			advice: "!! VIOLATION: .* What throughput .* ✓ Read-back: ",
 		},
 	}) {
 		t.Run(c.name, func(t *testing.T) {

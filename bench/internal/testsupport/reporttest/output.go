@@ -71,10 +71,10 @@ func Render(t *testing.T, write func(io.Writer) error) string {
 }
 
 // RenderText returns the brief report, after checking that it suits a narrow terminal.
-func RenderText(t *testing.T, reports ...*report.Report) string {
+func RenderText(t *testing.T, r *report.Report) string {
 	t.Helper()
-	texttest.CheckNarrow(t, page.Digest(reports...))
-	return Render(t, page.Digest(reports...).WriteText)
+	texttest.CheckNarrow(t, page.Digest(r))
+	return Render(t, page.Digest(r).WriteText)
 }
 
 // RenderHTML returns the page of a report.
