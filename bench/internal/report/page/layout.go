@@ -35,7 +35,7 @@ func Sections(r *report.Report) []doc.Section {
 		result,
 		[]doc.Section{tables.OperationsSection(r, maxTableRows)},
 		r.Findings.Sections,
-		[]doc.Section{tables.CeilingSection(r), plot.LagSection(r), plot.TimelinesSection(r)},
+		[]doc.Section{plot.LagSection(r), plot.TimelinesSection(r)},
 		plot.CurveSections(r, false),
 		details,
 		[]doc.Section{

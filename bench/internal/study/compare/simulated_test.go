@@ -71,7 +71,7 @@ func TestSimulatedVerdicts(t *testing.T) {
 	}
 }
 
-func TestMeasurementIsShownBesideItsSimulation(t *testing.T) {
+func TestMeasurementAndSimulationHaveTheirOwnConclusions(t *testing.T) {
 	e := studytest.LoadExperiment(t, "load")
 	e.Measure.Repetitions = 4
 	require.NoError(t, e.Set("link-delay", "1ms"))
@@ -86,17 +86,6 @@ func TestMeasurementIsShownBesideItsSimulation(t *testing.T) {
 	assert.Contains(t, text, "topology=simulated: => Keep batching=greedy: nothing beats it")
 	assert.Contains(t, text, "cores=2 for a simulated node")
 	assert.NotContains(t, text, "computing")
-	assert.Contains(t, text, "batching=greedy 200 ops/s 400 ops/s -50%")
-	assert.Contains(t, text, "batching=none 100 ops/s 400 ops/s -75%")
-}
-
-func TestMeasurementIsShownBesideEachNumberOfCores(t *testing.T) {
-	e := studytest.LoadExperiment(t, "load")
-	require.NoError(t, e.Set("link-delay", "1ms"))
-	require.NoError(t, e.SetVary("topology", []string{"multi-process", "simulated"}))
-	require.NoError(t, e.SetVary("cores", []string{"0", "2"}))
-	text := page.Digest(studytest.Report(studytest.Simulate(t, e, 1))).Text()
-	assert.Regexp(t, `gap\n.*cores=0 .*\n.*cores=2 `, text)
 }
 
 func TestPageOfBatching(t *testing.T) {
