@@ -8,7 +8,6 @@ import (
 	"net/url"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"raftlab/bench/internal/command/overview"
 	"raftlab/bench/internal/report"
@@ -25,8 +24,8 @@ import (
 // because loading a run takes milliseconds.
 const maxDetailedRuns = 20
 
-// indexPage lists the runs and overviews in root that match a query, newest first.
-func indexPage(root, query string) (doc.Document, error) {
+// indexPage lists the runs and overviews in root, newest first.
+func indexPage(root string) (doc.Document, error) {
 	dirs, err := rundir.List(root)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return doc.Document{}, err
@@ -39,30 +38,18 @@ func indexPage(root, query string) (doc.Document, error) {
 			continue
 		}
 		e.load(filepath.Join(root, e.name))
-		if e.matches(query) {
-			sections = append(sections, e.section())
-		}
+		sections = append(sections, e.section())
 	}
 	if len(sections) == 0 {
-		sections = append(sections, doc.Section{Blocks: noRuns(query)})
+		sections = []doc.Section{{Blocks: doc.Paragraphs(`There are no runs yet. Start one with "raftbench run".`)}}
 	}
 	olderRuns := doc.Fold{Title: fmt.Sprintf("Older runs (%d)", len(older)), Blocks: older}
 	return doc.Document{
 		Name:     "raftlab runs",
 		Preface:  []doc.Block{doc.Paragraph{Text: "raftlab", Tone: doc.Soft}},
 		Title:    "Runs in " + root,
-		Intro:    []doc.Block{doc.Search{Parameter: queryParameter, Query: query, Example: "etcd put"}},
 		Sections: append(sections, doc.Section{Blocks: []doc.Block{olderRuns}}),
 	}, nil
-}
-
-// noRuns says what to do about an empty index.
-func noRuns(query string) []doc.Block {
-	if query != "" {
-		const showAll = "Show all runs"
-		return []doc.Block{doc.Paragraph{Text: "No run matches this search. " + showAll, Link: "./", LinkText: showAll}}
-	}
-	return doc.Paragraphs(`There are no runs yet. Start one with "raftbench run".`)
 }
 
 // reportURL returns the link from the index to a report. It escapes # and ?, which would end the
@@ -112,29 +99,6 @@ func (e *entry) load(dir string) {
 	} else if e.overview, e.err = overview.Load(dir); e.err == nil {
 		e.reports = e.overview.Reports()
 	}
-}
-
-// matches reports whether every word of the query occurs in the entry's name, or in the question,
-// workload, conclusions or failures of one of its runs, ignoring case.
-func (e *entry) matches(query string) bool {
-	fields := append([]string{e.name}, e.parts...)
-	if e.err != nil {
-		fields = append(fields, e.err.Error())
-	}
-	for _, r := range e.reports {
-		fields = append(fields, workload(r), r.Run.Experiment.Name, r.Run.Experiment.Question)
-		for _, c := range r.Conclusions() {
-			fields = append(fields, c.String())
-		}
-		fields = append(fields, r.Findings.Failures...)
-	}
-	text := strings.ToLower(strings.Join(fields, " "))
-	for word := range strings.FieldsSeq(strings.ToLower(query)) {
-		if !strings.Contains(text, word) {
-			return false
-		}
-	}
-	return true
 }
 
 // section summarizes the entry, and links to its report.

@@ -14,18 +14,15 @@ import (
 	"raftlab/bench/internal/study/all"
 )
 
-// contentSecurityPolicy allows inline styles and the search form, but no scripts and no requests.
+// contentSecurityPolicy allows inline styles, but no scripts and no requests.
 const contentSecurityPolicy = "default-src 'none'; style-src 'unsafe-inline'; img-src data:; " +
-	"base-uri 'none'; form-action 'self'"
-
-// queryParameter holds the words to search for in the URL of the index.
-const queryParameter = "find"
+	"base-uri 'none'; form-action 'none'"
 
 var errNotFound = errors.New("there is no such run")
 
 // NewHandler returns a handler that serves the runs in the directory root:
 //
-//	/?find=WORDS                   the runs and overviews that match all words, newest first
+//	/                              the runs and overviews, newest first
 //	/runs/NAME/report.html         the report of a run or an overview, or the progress of a run
 //	/runs/NAME/PART/report.html    the same for one of the runs of an overview
 //
@@ -33,8 +30,8 @@ var errNotFound = errors.New("there is no such run")
 // resources, and no path can escape root.
 func NewHandler(root string) http.Handler {
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, req *http.Request) {
-		page, err := indexPage(root, req.FormValue(queryParameter))
+	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) {
+		page, err := indexPage(root)
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusInternalServerError)
 			return

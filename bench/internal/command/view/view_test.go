@@ -121,32 +121,23 @@ func TestHandler(t *testing.T) {
 	}
 }
 
-// The index says what each run measured, and lists the runs that match all words of a search.
-func TestIndexSearch(t *testing.T) {
+func TestIndexSaysWhatEachRunMeasured(t *testing.T) {
 	root := t.TempDir()
 	for _, run := range []*results.Run{runtest.Quick(), runtest.Chunking()} {
 		runtest.Save(t, filepath.Join(root, run.Experiment.Name), run)
 	}
 	heading := regexp.MustCompile(`<h2><a href="[^"]*">([^<]*)</a>\s+<small class="soft">raftkv, value-size=`)
-	for query, want := range map[string][]string{
-		"":                     {"chunk-size", "quick"},
-		"raftkv 1mib chunking": {"chunk-size"},
-		"SINGLE-client put":    {"quick"},
-		"etcd":                 nil,
-	} {
-		var got []string
-		index := serve(t, root, "/?find="+url.QueryEscape(query)).Body.String()
-		for _, match := range heading.FindAllStringSubmatch(index, -1) {
-			got = append(got, match[1])
-		}
-		assert.ElementsMatch(t, want, got, query)
+	var got []string
+	for _, match := range heading.FindAllStringSubmatch(serve(t, root, "/").Body.String(), -1) {
+		got = append(got, match[1])
 	}
+	assert.ElementsMatch(t, []string{"chunk-size", "quick"}, got)
 }
 
 func TestIndexShowsFailures(t *testing.T) {
 	root := t.TempDir()
 	runtest.Save(t, filepath.Join(root, "run"), runtest.Chunking())
-	page := serve(t, root, "/?find=RESOURCE_EXHAUSTED").Body.String()
+	page := serve(t, root, "/").Body.String()
 	assert.Contains(t, page, "chunking=none failed: no operation was acknowledged")
 }
 
@@ -223,7 +214,6 @@ func TestLinksLeadInBothDirections(t *testing.T) {
 	runtest.Save(t, filepath.Join(root, "all", "chunk-size"), runtest.Chunking())
 	runtest.Save(t, filepath.Join(root, "single"), runtest.Quick())
 	assert.Equal(t, 2, strings.Count(serve(t, root, "/").Body.String(), "<h2>"))
-	assert.Equal(t, 1, strings.Count(serve(t, root, "/?find=chunking").Body.String(), "<h2>"), "a part matches")
 
 	const index, single, whole = "/", "/runs/single/report.html", "/runs/all/report.html"
 	const first, second = "/runs/all/throughput/report.html", "/runs/all/chunk-size/report.html"

@@ -167,16 +167,6 @@ type Code string
 
 func (c Code) isEmpty(Detail) bool { return c == "" }
 
-// Search is a form that requests its page again, with what the reader typed in a parameter of the
-// URL. It appears only on a page.
-type Search struct {
-	Parameter string
-	Query     string // the current value of the parameter
-	Example   string // shown while the field is empty
-}
-
-func (Search) isEmpty(form Detail) bool { return form != Full }
-
 // Figure is a chart. Package chart has the implementations.
 type Figure interface {
 	// HTML returns the chart as a figure element. It must escape all text.

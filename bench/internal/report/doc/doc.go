@@ -1,8 +1,8 @@
 // Package doc is a document model with renderers for the terminal, Markdown and HTML.
 //
 // A [Document] is a list of sections, and a [Section] is a list of blocks: paragraphs, notes,
-// tables, properties, charts, commands and so on. Every renderer can show every block but a search
-// form and large numbers, so a section appears in all formats unless its [Detail] restricts it.
+// tables, properties, charts, commands and so on. Every renderer can show every block but large
+// numbers, so a section appears in all formats unless its [Detail] restricts it.
 // Empty blocks are omitted, and so are sections that have nothing else.
 //
 //	d := doc.Document{Title: "Latency", Sections: []doc.Section{{

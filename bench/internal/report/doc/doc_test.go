@@ -54,7 +54,6 @@ func everyBlock(s func(string) string) Document {
 		Title:   s("The title"),
 		Intro: []Block{
 			Paragraph{Text: s("An introduction with a link."), Link: s("a.html"), LinkText: "link"},
-			Search{Parameter: s("find"), Query: s("etcd"), Example: s("put")},
 		},
 		Sections: []Section{
 			{ID: s("result"), Title: s("Result"), HideTitle: true, Blocks: []Block{
@@ -75,7 +74,6 @@ func everyBlock(s func(string) string) Document {
 					{Name: s("governor")},
 				}}}},
 				Fold{Title: s("Definition"), Blocks: []Block{Code(s("name: quick") + "\n  " + s("clients: 1"))}},
-				Search{Parameter: s("find"), Query: s("put"), Example: s("etcd")},
 				Commands{Title: s("Next"), Items: []Command{{Purpose: s("List"), Line: s("raftbench list")}}},
 			}},
 		},
