@@ -162,34 +162,32 @@ type Commands struct {
 
 func (c Commands) isEmpty(Detail) bool { return len(c.Items) == 0 }
 
-// Code is text that is shown as it is, and never wrapped.
+// Code is text that a page shows as it is. The other formats omit it.
 type Code string
 
-func (c Code) isEmpty(Detail) bool { return c == "" }
+func (c Code) isEmpty(form Detail) bool { return form != Full || c == "" }
 
 // Figure is a chart. Package chart has the implementations.
 type Figure interface {
 	// HTML returns the chart as a figure element. It must escape all text.
 	HTML() template.HTML
-	// Summary returns what stands in for the chart in the formats without graphics.
-	Summary() (title, takeaway string)
 }
 
-// Charts are figures that a page arranges in a grid.
+// Charts are figures that a page arranges in a grid. The other formats omit them.
 type Charts []Figure
 
-func (c Charts) isEmpty(Detail) bool { return len(c) == 0 }
+func (c Charts) isEmpty(form Detail) bool { return form != Full || len(c) == 0 }
 
-// Columns are blocks that a page shows side by side if it has the room.
+// Columns are blocks that a page shows side by side if it has the room. The other formats omit them.
 type Columns struct {
 	// Wide makes the columns as wide as charts.
 	Wide   bool
 	Blocks []Block
 }
 
-func (c Columns) isEmpty(form Detail) bool { return len(shown(c.Blocks, form)) == 0 }
+func (c Columns) isEmpty(form Detail) bool { return form != Full || len(shown(c.Blocks, form)) == 0 }
 
-// Fold holds blocks that a page shows on demand. The other formats show them below the title.
+// Fold holds blocks that a page shows on demand. The other formats omit them.
 type Fold struct {
 	Title string
 	// Open shows the blocks from the start, and Highlight sets them off like a warning.
@@ -197,4 +195,4 @@ type Fold struct {
 	Blocks          []Block
 }
 
-func (f Fold) isEmpty(form Detail) bool { return len(shown(f.Blocks, form)) == 0 }
+func (f Fold) isEmpty(form Detail) bool { return form != Full || len(shown(f.Blocks, form)) == 0 }

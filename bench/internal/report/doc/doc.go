@@ -1,8 +1,8 @@
 // Package doc is a document model with renderers for the terminal, Markdown and HTML.
 //
 // A [Document] is a list of sections, and a [Section] is a list of blocks: paragraphs, notes,
-// tables, properties, charts, commands and so on. Every renderer can show every block but large
-// numbers, so a section appears in all formats unless its [Detail] restricts it.
+// tables, properties, charts, commands and so on. Every renderer can show the text, the tables
+// and the commands, so a section appears in all formats unless its [Detail] restricts it.
 // Empty blocks are omitted, and so are sections that have nothing else.
 //
 //	d := doc.Document{Title: "Latency", Sections: []doc.Section{{
@@ -34,8 +34,7 @@ type Document struct {
 	Preface, Intro []Block
 	Title          string
 	Sections       []Section
-	// Compact selects a denser layout for the terminal. It indents less, and puts the title of a
-	// section's first table next to that of the section.
+	// Compact selects a denser layout for the terminal. It indents less.
 	Compact bool
 }
 

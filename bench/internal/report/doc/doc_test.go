@@ -21,8 +21,6 @@ func (f fakeFigure) HTML() template.HTML {
 	return template.HTML("<figure>" + template.HTMLEscapeString(string(f)) + "</figure>")
 }
 
-func (f fakeFigure) Summary() (title, takeaway string) { return string(f), "It rises." }
-
 // everyBlock returns a document with every type of block. All of its strings pass through s.
 func everyBlock(s func(string) string) Document {
 	table := Table{
@@ -69,10 +67,11 @@ func everyBlock(s func(string) string) Document {
 			}},
 			{Title: s("Others"), Blocks: []Block{
 				Charts{fakeFigure(s("Latency"))},
-				Columns{Blocks: []Block{Properties{Title: s("Machine"), Items: []Property{
+				Columns{Blocks: Paragraphs(s("A column."))},
+				Properties{Title: s("Machine"), Items: []Property{
 					{Name: s("cores"), Value: s("2"), Hint: s("logical"), Range: s("1–2"), Link: s("c.html")},
 					{Name: s("governor")},
-				}}}},
+				}},
 				Fold{Title: s("Definition"), Blocks: []Block{Code(s("name: quick") + "\n  " + s("clients: 1"))}},
 				Commands{Title: s("Next"), Items: []Command{{Purpose: s("List"), Line: s("raftbench list")}}},
 			}},

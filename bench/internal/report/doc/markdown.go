@@ -178,21 +178,10 @@ func (m *markdown) block(b Block, level int) {
 			}
 		}
 		m.list(items)
-	case Code:
-		m.code(string(b))
 	case Table:
 		m.table(b, level)
-	case Charts:
-		for _, figure := range b {
-			title, takeaway := figure.Summary()
-			m.add(escapeLine(join(": ", title, takeaway)))
-		}
 	case Images:
 		m.images(b)
-	case Columns:
-		m.blocks(b.Blocks, level)
-	case Fold:
-		m.section(b.Title, b.Blocks, level)
 	}
 }
 
@@ -217,14 +206,10 @@ func (m *markdown) list(items []string) {
 	m.add(items...)
 }
 
-// code appends a code block, whose fence is longer than any in the text.
-func (m *markdown) code(text string) {
-	fence := backticksAround(text, 3)
-	lines := []string{fence}
-	for line := range strings.Lines(text) {
-		lines = append(lines, printable.Line(strings.TrimSuffix(line, "\n")))
-	}
-	m.add(append(lines, fence)...)
+// code appends a code block with one line of text, whose fence is longer than any in the text.
+func (m *markdown) code(line string) {
+	fence := backticksAround(line, 3)
+	m.add(fence, line, fence)
 }
 
 // table appends a table without the columns that have no values.

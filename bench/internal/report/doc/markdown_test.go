@@ -42,7 +42,7 @@ func TestMarkdownShowsTextAsItIs(t *testing.T) {
 }
 
 func TestMarkdownCodeCannotBeEnded(t *testing.T) {
-	assert.Equal(t, "````\na\n```\n<b>\n````", Markdown(nil, Code("a\n```\n<b>")))
+	assert.Equal(t, "> Run\n\n````\na ``` <b>\n````", Markdown(nil, Conclusions{{Text: "Run", Command: "a\n```\n<b>"}}))
 	assert.Equal(t, "- Run: `` a` <b> ``", Markdown(nil, Commands{Items: []Command{{Purpose: "Run", Line: "a`\n<b>"}}}))
 }
 

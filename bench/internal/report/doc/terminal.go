@@ -100,12 +100,6 @@ func (t *terminal) separate(s Section) {
 // topSection writes a section of the document, whose title is not indented.
 func (t *terminal) topSection(s Section) {
 	t.separate(s)
-	blocks := shown(s.Blocks, Brief)
-	if table, ok := blocks[0].(Table); ok && t.compact && s.Subtitle == "" {
-		s.Subtitle = table.Title
-		table.Title = ""
-		blocks[0] = table
-	}
 	switch title := printable.Line(s.visibleTitle()); {
 	case title == "":
 	case s.Subtitle != "" && width(title+subtitleGap+s.Subtitle) <= t.textWidth():
@@ -114,7 +108,7 @@ func (t *terminal) topSection(s Section) {
 		t.heading(title)
 		t.paragraph("", s.Subtitle)
 	}
-	t.blocks(blocks)
+	t.blocks(s.Blocks)
 }
 
 func (t *terminal) blocks(blocks []Block) {
@@ -168,22 +162,8 @@ func (t *terminal) block(b Block) {
 		}
 	case Commands:
 		t.commands(b)
-	case Code:
-		for line := range strings.Lines(string(b)) {
-			t.line(t.margin + indent + indent + printable.Line(strings.TrimSuffix(line, "\n")))
-		}
 	case Table:
 		t.table(b)
-	case Charts:
-		for _, figure := range b {
-			title, takeaway := figure.Summary()
-			t.paragraph("", join(": ", title, takeaway))
-		}
-	case Columns:
-		t.blocks(b.Blocks)
-	case Fold:
-		t.paragraph("", b.Title)
-		t.blocks(b.Blocks)
 	}
 }
 

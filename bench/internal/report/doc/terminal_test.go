@@ -35,7 +35,7 @@ func TestCompactLayout(t *testing.T) {
 		{Title: "Throughput", Blocks: []Block{table}},
 		{Blocks: []Block{Note{Severity: Passed, Text: "fine"}, Commands{Items: []Command{{Purpose: "Report", Line: "x"}}}}},
 	}}
-	assert.Equal(t, "Throughput   256 B\n  a  b\n  1  2\n  note\n\n✓ fine\nReport   x\n", d.Text())
+	assert.Equal(t, "Throughput\n  256 B\n  a  b\n  1  2\n  note\n\n✓ fine\nReport   x\n", d.Text())
 }
 
 func TestBlankLineSeparatesTables(t *testing.T) {

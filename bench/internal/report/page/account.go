@@ -38,9 +38,7 @@ func briefAccount(r *report.Report) doc.Section {
 	if rest != "" {
 		t.Notes = append(t.Notes, rest)
 	}
-	title := doc.Paragraph{Text: t.Title} // the compact layout would drop that of the table
-	t.Title = ""
-	return doc.Section{Detail: doc.Brief, Blocks: []doc.Block{title, t, accountConclusion(a)}}
+	return doc.Section{Detail: doc.Brief, Blocks: []doc.Block{t, accountConclusion(a)}}
 }
 
 // fullAccounts has the leading account, and a fold for each of the others.

@@ -53,9 +53,6 @@ func (g *FlameGraph) HTML() template.HTML {
 	}{FlameGraph: g, Placed: g.place(g.Root, g.Root.Samples), Rows: g.Root.depth(), Keys: newLegendKeys(g.Legend)})
 }
 
-// Summary returns what a format without graphics shows of the graph.
-func (g *FlameGraph) Summary() (title, takeaway string) { return g.Title, g.Takeaway }
-
 func (g *FlameGraph) place(f Frame, callerSamples int64) placedFrame {
 	share := humanize.Percent(float64(f.Samples) / float64(g.Root.Samples))
 	placed := placedFrame{

@@ -34,9 +34,6 @@ func (c *Chart) HTML() template.HTML {
 	return execute("figure", f)
 }
 
-// Summary returns what a format without graphics shows of the chart.
-func (c *Chart) Summary() (title, takeaway string) { return c.Title, c.Takeaway }
-
 // execute runs a template. It panics if the template does not fit its data, which is a bug.
 func execute(name string, data any) template.HTML {
 	var b strings.Builder

@@ -104,9 +104,6 @@ func (s *Sequence) HTML() template.HTML {
 	return execute("sequence", s.draw(width))
 }
 
-// Summary returns what a format without graphics shows of the diagram.
-func (s *Sequence) Summary() (title, takeaway string) { return s.Title, s.Takeaway }
-
 // drawnSequence is the geometry of a Sequence, and the data of the template "sequence".
 type drawnSequence struct {
 	*Sequence
