@@ -1,8 +1,6 @@
 package findings
 
 import (
-	"slices"
-
 	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
@@ -36,16 +34,10 @@ func comparisonStats(r *report.Report) doc.Stats {
 	return list
 }
 
-// resultStats returns at most limit large numbers: the good values of a curve, or else the values of
-// the baseline and the largest changes. Only one variant gets absolute values, because two of them
-// would suggest a difference whether or not it is significant.
+// resultStats returns at most limit large numbers: the values of the baseline and the largest changes.
+// Only one variant gets absolute values, because two of them would suggest a difference whether or not
+// it is significant.
 func resultStats(r *report.Report, result *answer.Result, limit int) doc.Stats {
-	if curve := r.CurveOf(result); curve != nil && len(result.With(answer.Use)) > 0 {
-		list := variantStats(r, r.Variant(result.Best), curve.Metrics[0])
-		list = slices.Insert(list, 0, goodValuesStat(r, curve))
-		return list[:min(len(list), limit)]
-	}
-
 	if r.Run.Design.SweepAxis() != "" { // another load is not an alternative
 		values := variantStats(r, r.Variant(result.Best), result.Metric)
 		return values[:min(len(values), limit)]

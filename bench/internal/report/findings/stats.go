@@ -10,7 +10,6 @@ import (
 	"raftlab/bench/internal/report/tables"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
-	"raftlab/internal/humanize"
 )
 
 // This file has the large numbers that a page leads with. A study chooses among them for
@@ -109,19 +108,4 @@ func changeStats(r *report.Report, result *answer.Result) doc.Stats {
 		}
 	}
 	return changes.Shown()
-}
-
-// goodValuesStat shows the good values on a curve.
-func goodValuesStat(r *report.Report, c *answer.Curve) doc.Stat {
-	var values []string
-	for _, p := range c.Points {
-		if r.Answer.Row(p.Variant).Advice == answer.Use {
-			values = append(values, c.Field(&p).Cell())
-		}
-	}
-	return doc.Stat{
-		Name:    "Recommended " + c.Setting,
-		Value:   humanize.Alternatives(values),
-		Subject: r.SharedLabel(r.Summary.VariantsOn(c)...),
-	}
 }
