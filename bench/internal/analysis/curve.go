@@ -54,7 +54,8 @@ func (a *Analyzer) differOnlyIn(axis string, v, w *results.Variant) bool {
 	})
 }
 
-// sortedPoints sorts variants by their value of an axis. It returns nil if the setting has no order.
+// sortedPoints sorts variants by their value of an axis. It returns nil if the setting has no order. It
+// leaves out a size, count or rate of 0, which stands for "unlimited" or "automatic". Only a fraction can be 0.
 func sortedPoints(axis string, variants []*results.Variant) []answer.CurvePoint {
 	var points []answer.CurvePoint
 	for _, v := range variants {
@@ -64,22 +65,16 @@ func sortedPoints(axis string, variants []*results.Variant) []answer.CurvePoint 
 		}
 	}
 	slices.SortStableFunc(points, func(a, b answer.CurvePoint) int { return cmp.Compare(a.X, b.X) })
+	if len(points) > 0 && points[0].Value == "0" && points[len(points)-1].X > 1 {
+		return points[1:]
+	}
 	return points
-}
-
-// startsWithSpecialZero reports whether the first of some sorted points is a size, count or rate of
-// 0, which stands for "unlimited" or "automatic". Only a fraction can be 0.
-func startsWithSpecialZero(points []answer.CurvePoint) bool {
-	return len(points) > 0 && points[0].Value == "0" && points[len(points)-1].X > 1
 }
 
 // orderedPoints returns the points of a curve over an axis. It returns nil if the setting has no
 // order, or if the experiment gives it too few values.
 func orderedPoints(axis string, variants []*results.Variant) []answer.CurvePoint {
 	points := sortedPoints(axis, variants)
-	if startsWithSpecialZero(points) {
-		points = points[1:]
-	}
 	chosen := map[string]bool{}
 	for _, v := range variants {
 		isPoint := slices.ContainsFunc(points, func(p answer.CurvePoint) bool { return p.Variant == v.ID })

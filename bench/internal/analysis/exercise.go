@@ -95,9 +95,6 @@ func (a *Analyzer) VariantsAlong(axis, id string) []string {
 		return a.differOnlyIn(axis, other, &a.samples[id].Variant)
 	})
 	points := sortedPoints(axis, aligned)
-	if startsWithSpecialZero(points) {
-		points = points[1:]
-	}
 	var ids []string
 	for _, p := range points {
 		ids = append(ids, p.Variant)

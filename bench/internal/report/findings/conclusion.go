@@ -109,10 +109,7 @@ func concludeInconclusive(r *report.Report, result *answer.Result) string {
 
 func concludeSingleVariant(r *report.Report, result *answer.Result) string {
 	m := results.MetricByKey(result.Metric)
-	value := phrase.Estimate(m, r.Variant(result.Best).Metrics[result.Metric])
-	if phrase.IsRate(m) {
-		value += " " + m.Name
-	}
+	value := phrase.WithUnit(m, r.Variant(result.Best).Metrics[result.Metric])
 	if r.Variant(result.Best).Variant.IsSimulated() {
 		return fmt.Sprintf("Simulated %s: %s.", m.Quantity, value)
 	}

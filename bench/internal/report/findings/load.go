@@ -305,15 +305,13 @@ var layerLabels = map[results.Layer]string{
 	results.LayerGenerator: "load generator",
 }
 
-// topLayers lists the layers that take the most CPU time, as far as they have enough samples.
+// topLayers lists the layers that take the most CPU time.
 func topLayers(p *answer.LeaderProfile) string {
 	const maxLayers = 4
 	var parts []string
 	for _, layer := range p.Layers[:min(len(p.Layers), maxLayers)] {
-		if math.Round(layer.Share*float64(p.Samples)) >= answer.MinSamples {
-			label := cmp.Or(layerLabels[results.Layer(layer.Name)], layer.Name)
-			parts = append(parts, label+" "+humanize.Percent(layer.Share))
-		}
+		label := cmp.Or(layerLabels[results.Layer(layer.Name)], layer.Name)
+		parts = append(parts, label+" "+humanize.Percent(layer.Share))
 	}
 	return strings.Join(parts, ", ")
 }

@@ -16,20 +16,14 @@ import (
 // level.
 const CILabel = "95% CI"
 
-// Equivalence returns the verdict for ratios whose intervals lie within the equivalence
+// Equivalence returns the verdict for a ratio whose interval lies within the equivalence
 // margin, such as "equivalent within 5%".
-func Equivalence(ratios ...stats.Estimate) string {
-	return "equivalent within " + MaxDeviation(ratios...)
-}
+func Equivalence(ratio stats.Estimate) string { return "equivalent within " + MaxDeviation(ratio) }
 
-// MaxDeviation formats the smallest whole percentage that contains the intervals of all ratios.
-func MaxDeviation(ratios ...stats.Estimate) string {
+// MaxDeviation formats the smallest whole percentage that contains the interval of a ratio.
+func MaxDeviation(ratio stats.Estimate) string {
 	const tolerance = 1e-9 // so that a rounding error doesn't turn 5% into 6%
-	percent := 1.0
-	for _, ratio := range ratios {
-		percent = max(percent, math.Ceil(100*ratio.MaxDeviation()-tolerance))
-	}
-	return fmt.Sprintf("%.0f%%", percent)
+	return fmt.Sprintf("%.0f%%", max(1, math.Ceil(100*ratio.MaxDeviation()-tolerance)))
 }
 
 // Value formats a value of a metric. Rates get no unit, because the metric's name is the

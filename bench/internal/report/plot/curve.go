@@ -135,13 +135,9 @@ func curveCharts(run *results.Run, charts []*chart.Chart) []doc.Block {
 func (c curveLine) series(metric *results.Metric, style chart.Style) chart.Series {
 	line := chart.Series{Name: cmp.Or(c.name, metric.Title), Style: style, Band: true}
 	for _, p := range c.Points {
-		if PlottedValue(&p, metric.Key) <= 0 {
+		e := plottedEstimate(p.Metrics, metric.Key)
+		if e.Center <= 0 || results.IsFailedLatency(metric.Key, e.Center) {
 			continue
-		}
-		e := p.Metrics[metric.Key]
-		if results.IsFailedLatency(metric.Key, e.Hi) { // a band cannot reach up to a failure
-			e.Lo = 0
-			e.Hi = 0
 		}
 		value := phrase.Join(" ", phrase.Estimate(metric, e), phrase.Range(e, phrase.Formatter(metric)))
 		line.Points = append(line.Points, chart.Point{
@@ -230,12 +226,4 @@ func curveAxis(c *answer.Curve) chart.Axis {
 	x := chart.Exact(lo, hi, lo > 0 && middle-math.Sqrt(lo*hi) < (lo+hi)/2-middle, ticks)
 	x.Title = c.Setting
 	return x
-}
-
-// PlottedValue returns a point's value of a metric, or 0 if it has none that could be drawn.
-func PlottedValue(p *answer.CurvePoint, metric string) float64 {
-	if value := p.Metrics[metric].Center; !results.IsFailedLatency(metric, value) {
-		return value
-	}
-	return 0
 }

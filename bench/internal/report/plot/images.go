@@ -157,7 +157,7 @@ func barChart(r *report.Report, g barGroup) (c *chart.Chart, drawn []stats.Estim
 		if len(v.KeyInGroup) > 0 && (g.title != "" || len(r.Answer.Results) == 1) { // as in the table
 			label = v.Variant.WithNotes(v.KeyInGroup).Label()
 		}
-		bar := chart.Bar{Labels: []string{cmp.Or(label, r.TitleOf(v))}, Text: doc.Missing}
+		bar := chart.Bar{Label: cmp.Or(label, r.TitleOf(v)), Text: doc.Missing}
 		e, isStated := v.Stated(metric.Key)
 		lo, hi := chart.Extent(e)
 		switch {

@@ -97,7 +97,7 @@ func plotSaturation(r *report.Report, setting string, allLines []loadLine, laten
 		s := chart.Series{Name: r.LabelAmong(l.variants[0], variants, setting)}
 		for _, v := range l.variants {
 			e := v.Metrics[throughput.Key]
-			y := plottedEstimate(v, latency.Key)
+			y := plottedEstimate(v.Metrics, latency.Key)
 			tooltip := r.FullName(v) + ": " + phrase.Metric(throughput.Key, e) + ", " + phrase.Metric(latency.Key, y)
 			s.Points = append(s.Points, chart.Point{
 				X: e.Center, XLo: e.Lo, XHi: e.Hi, Y: y, Tooltip: tooltip, Label: v.Variant.ValueOf(setting),
@@ -131,10 +131,10 @@ func plotSaturation(r *report.Report, setting string, allLines []loadLine, laten
 }
 
 // plottedEstimate returns a variant's metric, without an error bar that would reach up to a failure.
-func plottedEstimate(v *answer.VariantSummary, metric string) stats.Estimate {
-	e := v.Metrics[metric]
+func plottedEstimate(metrics map[string]stats.Estimate, metric string) stats.Estimate {
+	e := metrics[metric]
 	if results.IsFailedLatency(metric, e.Hi) {
-		return stats.Estimate{Center: e.Center}
+		return e.WithoutInterval()
 	}
 	return e
 }
@@ -147,7 +147,7 @@ func saturationAxis(lines []loadLine, metric *results.Metric) chart.Axis {
 	for _, l := range lines {
 		peak := 0.0
 		for _, v := range l.variants {
-			e := plottedEstimate(v, metric.Key)
+			e := plottedEstimate(v.Metrics, metric.Key)
 			lower, upper := chart.Extent(e)
 			lo = min(lo, lower)
 			peak = max(peak, upper)

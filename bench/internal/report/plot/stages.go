@@ -60,7 +60,7 @@ func stageChart(r *report.Report, path stage.Path, subset stage.Subset) *chart.C
 		c.Legend = append(c.Legend, key)
 	}
 	for i, b := range breakdowns {
-		bar := chart.Bar{Labels: []string{s.label(i)}, Text: humanize.Latency(b.TotalNs)}
+		bar := chart.Bar{Label: s.label(i), Text: humanize.Latency(b.TotalNs)}
 		for _, part := range b.Parts {
 			name := phrase.StageName(part.Stage)
 			share := humanize.Percent(part.MeanNs / b.TotalNs)

@@ -132,9 +132,6 @@ func concludeProfiles(r *report.Report) []string {
 // profileWarnings lists the profiles that are missing, too short, or cover more than the leader.
 func profileWarnings(r *report.Report) []string {
 	p := r.Summary.Profiles
-	if p == nil {
-		return nil
-	}
 	var warnings []string
 	for _, missing := range p.Missing {
 		warnings = append(warnings,

@@ -68,8 +68,8 @@ type Rule struct {
 
 // Bar is a horizontal bar that starts at zero.
 type Bar struct {
-	Labels   []string // what it stands for
-	Text     string   // its formatted value
+	Label    string // what it stands for
+	Text     string // its formatted value
 	Segments []Segment
 	Lo, Hi   float64 // the ends of an error bar, or both 0; only an [Image] shows it
 }

@@ -111,7 +111,7 @@ func TestChosenTicksDoNotOverlap(t *testing.T) {
 
 func TestStackedBars(t *testing.T) {
 	c := &Chart{X: Linear(4).Labeled("", humanize.Count), Bars: []Bar{{
-		Labels:   []string{"<&>"},
+		Label:    "<&>",
 		Segments: []Segment{{Name: "queue", Length: 0.4}, {Name: "commit", Length: 3.4}, {Name: "apply", Length: 0.2}},
 	}}}
 	wellFormed(t, c.HTML())
@@ -144,8 +144,8 @@ func TestImageHasThePlotOfThePage(t *testing.T) {
 func TestImageOfBars(t *testing.T) {
 	bars := func(label string) Image {
 		return Image{Charts: []*Chart{{X: Linear(4).Labeled("ops/s", humanize.Count), Bars: []Bar{
-			{Labels: []string{label}, Text: "two", Segments: []Segment{{Style: Rest, Length: 2}}, Lo: 1, Hi: 4},
-			{Labels: []string{"<&>"}, Text: "failed"},
+			{Label: label, Text: "two", Segments: []Segment{{Style: Rest, Length: 2}}, Lo: 1, Hi: 4},
+			{Label: "<&>", Text: "failed"},
 		}}}}
 	}
 	svg := drawImage(t, bars("short"))

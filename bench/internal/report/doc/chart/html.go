@@ -253,7 +253,7 @@ func newStacks(c *Chart) *stacks {
 	x := c.X.place(0, 100, 0)
 	s := &stacks{Ticks: x.placeTicks(x.ticks(0))}
 	for _, bar := range c.Bars {
-		placed := stack{Name: strings.Join(bar.Labels, ", "), Total: bar.Text}
+		placed := stack{Name: bar.Label, Total: bar.Text}
 		left := 0.0
 		for _, segment := range bar.Segments {
 			width := x.pixel(segment.Length)

@@ -130,14 +130,14 @@ func (s *sheet) addPlot(c *Chart) {
 func (s *sheet) addBars(c *Chart) {
 	var labelWidth, textWidth float64
 	for _, bar := range c.Bars {
-		labelWidth = max(labelWidth, min(maxLabelWidth, imageTextWidth(strings.Join(bar.Labels, ", "))))
+		labelWidth = max(labelWidth, min(maxLabelWidth, imageTextWidth(bar.Label)))
 		textWidth = max(textWidth, imageTextWidth(bar.Text))
 	}
 	x := c.X.place(imageMargin+labelWidth+2*imageGap, s.Width-imageMargin-textWidth-2*imageGap, 0)
 	top := s.Height
 	for _, bar := range c.Bars {
 		from := s.Height
-		s.addLines("label", strings.Join(bar.Labels, ", "), imageMargin, maxLabelWidth)
+		s.addLines("label", bar.Label, imageMargin, maxLabelWidth)
 		s.Height = max(s.Height, from+imageRowHeight)
 		baseline := (from + imageRowHeight + s.Height) / 2
 		y := baseline - 4
