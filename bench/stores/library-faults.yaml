@@ -6,9 +6,9 @@ subject: events
 fixed: {topology: simulated, cores: 0, storage: wal, link-delay: 1ms, link-bandwidth: 125MB/s, disk-delay: 2ms, keys: 16,
         rate: 100, arrivals: even}
 include:
-  - target: [raftkv, hashicorp, etcd-raft]
-    events: [kill leader at 1s; restart killed at 5s, partition leader at 1s for 4s, partition follower at 1s for 4s]
-  - {target: raftkv, failure-detector: timeout, events: kill leader at 1s; restart killed at 5s}
+  - {target: raftkv, failure-detector: [connection, timeout], events: kill leader at 1s; restart killed at 5s}
+  - {target: [hashicorp, etcd-raft], events: kill leader at 1s; restart killed at 5s}
+  - {target: [raftkv, hashicorp, etcd-raft], events: [partition leader at 1s for 4s, partition follower at 1s for 4s]}
   - {target: etcd-raft, PreVote: true, events: partition follower at 1s for 4s}
 baseline: {target: raftkv, failure-detector: connection}
 group-by: [events]

@@ -51,7 +51,9 @@ func storesHeadline(r *report.Report, result *answer.Result) string {
 	for _, c := range comparisons {
 		if store := storeOf(c.Variant); !seen[store] {
 			seen[store] = true
-			others = append(others, store+" "+cmp.Or(phrase.ChangeOrVerdict(&c), "not comparable"))
+			options := r.Variant(c.Variant).KeyInGroup.Without("").Flags() // the field of the store has no name
+			change := cmp.Or(phrase.ChangeOrVerdict(&c), "not comparable")
+			others = append(others, phrase.Aside(store, options)+" "+change)
 		}
 	}
 	if len(others) > 0 {

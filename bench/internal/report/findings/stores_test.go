@@ -43,6 +43,17 @@ func TestStoresTableNamesItsLoads(t *testing.T) {
 	assert.Contains(t, r.Findings.Headline, "With 64 clients, value-size=256B and no client-side batching,")
 }
 
+func TestStoresHeadlineNamesTheOptionsOfTheFastestVariant(t *testing.T) {
+	b := runtest.NewBuilder(1, results.ExperimentInfo{
+		Axes: []string{"target", "clients", "pipeline"}, Metric: "ops/s", Repetitions: 4, DurationS: 1,
+	})
+	b.AddMeasured(1000, 1e6, "target=raftkv", "clients=64").Baseline = true
+	b.AddMeasured(500, 1e6, "target=ours", "clients=64")
+	b.AddMeasured(1500, 1e6, "target=ours", "clients=64", "pipeline=true")
+	b.AddTrials()
+	assert.Regexp(t, `as follows: ours \(pipeline=true\) \+\d+%\.$`, reporttest.NewReport(b.Run).Findings.Headline)
+}
+
 func TestLegendDescribesOtherStores(t *testing.T) {
 	r := reporttest.StoresReport()
 	for i, v := range r.Run.Variants {
