@@ -40,10 +40,6 @@ var terms = []doc.Property{
 			"its interval is paired by repetition.",
 	},
 	{
-		Name:  "dot plot",
-		Value: "The dashed line is the baseline, and a filled dot is a recommended variant.",
-	},
-	{
 		Name: "significant",
 		Value: "The confidence interval of the change excludes zero and extends beyond ±2%. All intervals " +
 			"of a result hold simultaneously.",
