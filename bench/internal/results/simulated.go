@@ -34,13 +34,11 @@ type Simulation struct {
 	simulated []*Variant // only Note needs their cores, which are slow to look up
 }
 
-// SimulationOf describes the measured variants of some runs.
-func SimulationOf(runs ...*Run) *Simulation {
+// SimulationOf describes the measured variants of a run.
+func SimulationOf(run *Run) *Simulation {
 	s := &Simulation{}
-	for _, run := range runs {
-		for _, v := range run.MeasuredVariants() {
-			s.Add(v)
-		}
+	for _, v := range run.MeasuredVariants() {
+		s.Add(v)
 	}
 	return s
 }
