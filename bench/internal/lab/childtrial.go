@@ -100,8 +100,9 @@ func (c *childTrial) takeActivities() []Activity {
 func (l *Lab) measureInChild(ctx context.Context, b *Batch) ([]results.Trial, error) {
 	job := b.Jobs[0]
 	if s := job.Variant.Spec(); !s.IsSimulated() {
-		if err := l.checkRealChild(s); err != nil {
-			return nil, err
+		if kind := process.Profiling(); kind != "" {
+			return nil, results.Usagef("--profile %s would miss the nodes of target=%s, which run in a child process; "+
+				"use --profile-kind instead", kind, s.Driver.Name)
 		}
 		l.discardChildren() // it needs the machine to itself
 	}
@@ -134,19 +135,6 @@ func (l *Lab) measureInChild(ctx context.Context, b *Batch) ([]results.Trial, er
 			return l.adoptChild(ctx, b, c)
 		}
 	}
-}
-
-// checkRealChild rejects the options that count on this process to run or to load the nodes of topology=in-process.
-func (l *Lab) checkRealChild(s *variant.Spec) error {
-	if l.config.Generator != "" {
-		return results.Usagef("a remote load generator cannot load target=%s, whose clients call its nodes directly",
-			s.Driver.Name)
-	}
-	if kind := process.Profiling(); kind != "" {
-		return results.Usagef("--profile %s would miss the nodes of target=%s, which run in a child process; "+
-			"use --profile-kind instead", kind, s.Driver.Name)
-	}
-	return nil
 }
 
 // startChildren fills the free cores with the batch's trial and the simulated ones that follow it.

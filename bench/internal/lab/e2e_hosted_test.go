@@ -466,12 +466,9 @@ func TestCrashFailsOnlyItsVariant(t *testing.T) {
 func TestOptionsThatCannotReachHostedNodesAreRejected(t *testing.T) {
 	useHostedTargets(t)
 	source := hostedExperiment("target: toy, topology: in-process", "")
-	_, _, err := tryExecute(t, source, func(o *options) { o.Generator = "localhost:1" })
-	assert.ErrorContains(t, err, "a remote load generator cannot load target=toy")
-
 	process.SetProfiling("cpu")
 	defer process.SetProfiling("")
-	_, _, err = tryExecute(t, source, nil)
+	_, _, err := tryExecute(t, source, nil)
 	assert.ErrorContains(t, err, "--profile cpu would miss the nodes of target=toy")
 }
 

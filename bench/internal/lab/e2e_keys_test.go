@@ -192,27 +192,23 @@ func TestKeysAreDeleted(t *testing.T) {
 	store := c.Node(1).Local().Store()
 	const source = "fixed: {topology: external, op: mixed, insert-ratio: 0.3, keys: 100, clients: 2}\n" +
 		"measure: {warmup: 0s, duration: 100ms, interval: 20ms, repetitions: 2}"
-	for _, remote := range []string{"", startGenerator(t, "127.0.0.1:0").Addr} {
-		for _, interrupted := range []bool{false, true} {
-			before := store.State().Revision
-			ctx, interrupt := context.WithCancel(t.Context())
-			run, _, err := tryExecute(t, source, func(o *options) {
-				o.ctx = ctx
-				o.Endpoints = c.Endpoints()
-				o.Generator = remote
-				o.GeneratorToken = generatorToken
-				o.show = func(p *study.Progress) {
-					if interrupted && p.Keys == nil && p.Interval.Length > 0 {
-						interrupt()
-					}
+	for _, interrupted := range []bool{false, true} {
+		before := store.State().Revision
+		ctx, interrupt := context.WithCancel(t.Context())
+		run, _, err := tryExecute(t, source, func(o *options) {
+			o.ctx = ctx
+			o.Endpoints = c.Endpoints()
+			o.show = func(p *study.Progress) {
+				if interrupted && p.Keys == nil && p.Interval.Length > 0 {
+					interrupt()
 				}
-			})
-			interrupt()
-			assert.Equal(t, interrupted, err != nil, "%v", err)
-			assert.False(t, run.Warnings.Has(warning.KeysLeft))
-			assert.EqualValues(t, 100, store.State().Keys)
-			assert.GreaterOrEqual(t, store.State().Revision, before+200, "nothing was written")
-		}
+			}
+		})
+		interrupt()
+		assert.Equal(t, interrupted, err != nil, "%v", err)
+		assert.False(t, run.Warnings.Has(warning.KeysLeft))
+		assert.EqualValues(t, 100, store.State().Keys)
+		assert.GreaterOrEqual(t, store.State().Revision, before+200, "nothing was written")
 	}
 	store.View().Scan(nil, nil, func(i kv.Item) bool { return assert.Equal(t, "precious", string(i.Value)) })
 }

@@ -22,7 +22,8 @@ type Config struct {
 	// Site says where the servers run. Its Dir also receives histograms, profiles and histories.
 	testbed.Site
 	// Generator is the address of a `raftbench generator` process. If it is empty, the load comes
-	// from Pods, or else from this process. A remote load cannot be interleaved.
+	// from Pods, or else from this process. A remote load cannot be interleaved, and the keys
+	// that it writes are not recorded for deletion. Only tests set it, to do without Kubernetes.
 	Generator string
 	// GeneratorToken authorizes the tasks for that process.
 	GeneratorToken string

@@ -10,6 +10,7 @@ import (
 
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/driver/kube"
+	"raftlab/bench/internal/lab/external"
 	"raftlab/bench/internal/lab/generator"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
@@ -69,18 +70,24 @@ func (g *loadSource) openTarget(options driver.Options) (tgt driver.Client, err 
 // infersRevisions is driver.Client.InfersRevisions. A remote generator loads only raftkv.
 func (g *loadSource) infersRevisions() bool { return g.target != nil && g.target.InfersRevisions() }
 
-// Run implements generator.Generator.
-func (g *loadSource) Run(ctx context.Context, task *generator.Task) (result *generator.Result, err error) {
+// run executes a task. The result is never nil; if there is an error, it may be partial. keys is nil unless the store
+// is external, and only this process loads such a store.
+func (g *loadSource) run(
+	ctx context.Context, task *generator.Task, keys *external.DataSet,
+) (result *generator.Result, err error) {
 	if g.client != nil {
 		return g.client.Run(ctx, task)
 	}
 	// Unmeasured tasks get a client of their own, with their own options. A client that infers
 	// revisions must be reused instead, because only it remembers the values that were put.
-	tgt := g.target
+	var tgt load.Target = g.target
 	if task.Kind != generator.Measure && !g.infersRevisions() {
 		if tgt, err = g.openTarget(task.Options); err != nil {
 			return &generator.Result{}, err
 		}
+	}
+	if keys != nil {
+		tgt = keys.Record(tgt, &task.Load.Config)
 	}
 	asGenerator(ctx, func(ctx context.Context) { result, err = task.Run(ctx, tgt) })
 	return result, err

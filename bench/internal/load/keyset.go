@@ -7,22 +7,10 @@ type KeySet []byte
 
 // Add adds an index, which must not be negative.
 func (s *KeySet) Add(index int) {
-	s.grow(index/8 + 1)
-	(*s)[index/8] |= 1 << (index % 8)
-}
-
-// AddAll adds the indexes of another set.
-func (s *KeySet) AddAll(other KeySet) {
-	s.grow(len(other))
-	for i, b := range other {
-		(*s)[i] |= b
-	}
-}
-
-func (s *KeySet) grow(size int) {
-	if missing := size - len(*s); missing > 0 {
+	if missing := index/8 + 1 - len(*s); missing > 0 {
 		*s = append(*s, make([]byte, missing)...)
 	}
+	(*s)[index/8] |= 1 << (index % 8)
 }
 
 // Has reports whether the set contains an index.

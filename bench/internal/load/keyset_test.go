@@ -7,14 +7,13 @@ import (
 )
 
 func TestKeySet(t *testing.T) {
-	var s, other KeySet
+	var s KeySet
 	assert.Zero(t, s.End())
 	s.Add(7)
 	s.Add(7)
 	assert.Equal(t, 8, s.End())
-	other.Add(0)
-	other.Add(16)
-	s.AddAll(other)
+	s.Add(0)
+	s.Add(16)
 	assert.Equal(t, 3, s.Len())
 	assert.Equal(t, 17, s.End())
 	for index := range 100 {

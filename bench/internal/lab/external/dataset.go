@@ -3,9 +3,9 @@ package external
 import (
 	"context"
 	"slices"
+	"sync"
 
 	"raftlab/bench/internal/experiment/variant"
-	"raftlab/bench/internal/lab/generator"
 	"raftlab/bench/internal/load"
 )
 
@@ -24,42 +24,51 @@ type DataSet struct {
 
 	spec       *variant.Spec
 	deleteKeys DeleteFunc
-	written    generator.WrittenKeys
+
+	mu           sync.Mutex  // guards the following fields while a load is running
+	written      load.KeySet // the keys of all puts that were sent
+	inDoubt      load.KeySet // those of the puts that have failed, which the cluster may still apply
+	acknowledged bool        // the cluster has acknowledged at least one put
 }
 
-// Run executes a task on a load generator, and records the keys that it writes.
-func (d *DataSet) Run(ctx context.Context, g generator.Generator, task *generator.Task) (*generator.Result, error) {
-	if task.Kind != generator.Preload && task.Kind != generator.Measure {
-		return g.Run(ctx, task)
-	}
-	task.RecordsKeys = true
-	result, err := g.Run(ctx, task)
-	written := result.Written
-	if written == nil { // the connection to a remote load generator was lost
-		written = possibleKeys(&task.Load)
-	}
-	d.written.Add(written)
-	return result, err
+// Record returns a target that forwards the operations of a load, and records the keys of its puts.
+func (d *DataSet) Record(target load.Target, cfg *load.Config) load.Target {
+	return keyRecorder{target: target, load: cfg, keys: d}
 }
 
-// possibleKeys returns all keys that a load may have written.
-func possibleKeys(plan *load.Plan) *generator.WrittenKeys {
-	// A delayed put is likely to outlast the deletion only of the keys that are deleted first.
-	const maxKeysInDoubt = 100_000
-	written := &generator.WrittenKeys{Acknowledged: true}
-	for key := range plan.Keys + maxInserts(&plan.Config, max(plan.Warmup, plan.WarmupRange.Max)+plan.Duration) {
-		written.All.Add(key)
-		if key < maxKeysInDoubt {
-			written.InDoubt.Add(key)
+type keyRecorder struct {
+	target load.Target
+	load   *load.Config
+	keys   *DataSet
+}
+
+// Open implements load.Target.
+func (r keyRecorder) Open(ctx context.Context, client int) (load.Sender, error) {
+	send, err := r.target.Open(ctx, client)
+	return func(ctx context.Context, op *load.Op) load.Result {
+		result := send(ctx, op)
+		if op.Kind == load.Put {
+			r.keys.recordPut(r.load.KeyIndex(op.Key), result.Err)
 		}
+		return result
+	}, err
+}
+
+func (d *DataSet) recordPut(key int, err error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.written.Add(key)
+	if err == nil {
+		d.acknowledged = true
+	} else {
+		d.inDoubt.Add(key)
 	}
-	return written
 }
 
 // suits reports whether a trial of a variant can use the keys instead of loading its own.
 func (d *DataSet) suits(spec *variant.Spec) bool {
 	// The trial would mistake a delayed put for a lost write of its own.
-	isSettled := d.written.InDoubt.Len() == 0
+	isSettled := d.inDoubt.Len() == 0
 	// Every trial must start with the same keys, so there must be no inserted ones.
 	return d.IsLoaded && isSettled && d.spec.Load.InsertRatio == 0 && needSameKeys(spec, d.spec)
 }
@@ -76,14 +85,14 @@ func needSameKeys(a, b *variant.Spec) bool {
 func (d *DataSet) delete(ctx context.Context) error {
 	d.IsLoaded = false
 	// A delayed put may be applied after its key has been deleted, so such keys get a second pass.
-	for _, keys := range []load.KeySet{d.written.All, d.written.InDoubt} {
+	for _, keys := range []load.KeySet{d.written, d.inDoubt} {
 		if keys.Len() == 0 {
 			break
 		}
 		err := d.deleteKeys(context.WithoutCancel(ctx), keys)
 		// If the cluster has accepted no put and permanently rejects the deletion, as it does without
 		// write permission, there are no keys to delete.
-		isNeverWritten := !d.written.Acknowledged && load.IsPermanent(err)
+		isNeverWritten := !d.acknowledged && load.IsPermanent(err)
 		if err != nil && !isNeverWritten {
 			return err
 		}

@@ -3,7 +3,7 @@
 //
 // Before the run, [CheckSpace] makes sure that its keys fit. The run then writes only keys with a
 // prefix of its own, and deletes them when it ends. A [Store] keeps track of that. Each trial claims a
-// [DataSet], through which all of its writes pass. Nothing in this package is safe for concurrent use.
+// [DataSet], through which all of its writes pass. Only these may be concurrent.
 package external
 
 import (
@@ -81,7 +81,7 @@ func (s *Store) CleanUp(ctx context.Context) warning.List {
 		return nil
 	}
 	w := warning.KeysLeft.New(
-		"error", err, "prefix", s.prefix, "keys", s.current.written.All.Len(), "command", s.deleteCommand())
+		"error", err, "prefix", s.prefix, "keys", s.current.written.Len(), "command", s.deleteCommand())
 	s.notify(w.String()) // a run without results prints no report, and so no warnings
 	return warning.List{w}
 }

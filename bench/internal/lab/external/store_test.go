@@ -34,9 +34,9 @@ func TestKeysAreReusedOrDeleted(t *testing.T) {
 			first, err := store.Claim(t.Context(), expand(t, tt.first, "").Variants[0].Spec(), deleteKeys)
 			require.NoError(t, err)
 			first.IsLoaded = true
-			first.written.All.Add(0)
+			first.written.Add(0)
 			if tt.inDoubt {
-				first.written.InDoubt.Add(0)
+				first.inDoubt.Add(0)
 			}
 
 			second, err := store.Claim(t.Context(), expand(t, tt.second, "").Variants[0].Spec(), deleteKeys)

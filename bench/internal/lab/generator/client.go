@@ -21,7 +21,7 @@ import (
 	labv1 "raftlab/proto/raftlab/lab/v1"
 )
 
-// Client is a [Generator] that runs its tasks in another process.
+// Client runs tasks on a load generator in another process, one at a time.
 type Client struct {
 	// Environment describes the machine and the build of the remote load generator.
 	Environment results.Environment
@@ -54,7 +54,7 @@ func Dial(ctx context.Context, addr, token string) (*Client, error) {
 // Close closes the connection.
 func (c *Client) Close() error { return c.conn.Close() }
 
-// Run implements [Generator]. An error that was permanent in the remote process (see
+// Run is like [Task.Run] in the remote process. An error that was permanent there (see
 // load.IsPermanent) is also permanent here.
 func (c *Client) Run(ctx context.Context, task *Task) (*Result, error) {
 	var wire wireResult

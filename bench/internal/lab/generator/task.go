@@ -14,13 +14,6 @@ import (
 	"raftlab/transport/auth"
 )
 
-// Generator is a load generator, in this process or in another.
-type Generator interface {
-	// Run executes a task and blocks until it is finished. Tasks run one at a time. The result is
-	// never nil; if there is an error, it may be partial.
-	Run(ctx context.Context, task *Task) (*Result, error)
-}
-
 // Kind selects what a task does.
 type Kind string
 
@@ -69,9 +62,6 @@ type Task struct {
 	// start of its most recent measurement window instead.
 	Since time.Time `json:"-"`
 
-	// RecordsKeys makes the task set Result.Written.
-	RecordsKeys bool
-
 	// Build identifies the program that sent the task. Client.Run sets it.
 	Build process.Build
 	// Certificate is a serializable copy of Options.Certificate. Client.Run sets it.
@@ -84,9 +74,6 @@ type Result struct {
 	Load *load.Measurement
 	// Readings is the result of ReadBack.
 	Readings []load.Reading
-	// Written is set if the task has RecordsKeys, even if the task failed. It is missing only if the
-	// connection to a remote load generator was lost.
-	Written *WrittenKeys
 	// Environment is the result of Describe.
 	Environment results.Environment
 }
@@ -97,11 +84,6 @@ func (t *Task) Run(ctx context.Context, tgt load.Target) (*Result, error) {
 	var result Result
 	if t.Kind == Preload {
 		tgt = driver.ForPreload(tgt, t.Load.Keys)
-	}
-	if t.RecordsKeys {
-		recorder := &keyRecorder{target: tgt, load: &t.Load.Config}
-		tgt = recorder
-		result.Written = &recorder.written // the load has ended by the time the caller reads them
 	}
 
 	var err error
