@@ -6,16 +6,12 @@ import (
 	"runtime/pprof"
 	"slices"
 
-	"google.golang.org/grpc"
-
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/driver/kube"
 	"raftlab/bench/internal/lab/external"
 	"raftlab/bench/internal/lab/generator"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
-	"raftlab/internal/dial"
-	labv1 "raftlab/proto/raftlab/lab/v1"
 )
 
 // loadSource is the load generator of a trial, which is either this process or a remote one.
@@ -27,7 +23,6 @@ type loadSource struct {
 	addr   string // of a remote generator, or ""
 	token  string // authorizes its tasks
 	client *generator.Client
-	conn   *grpc.ClientConn // for its resource usage
 
 	closers []func() error
 }
@@ -50,10 +45,6 @@ func (g *loadSource) connect(ctx context.Context, pods *kube.Pods, options drive
 		return err
 	}
 	g.closers = append(g.closers, g.client.Close)
-	if g.conn, err = dial.To(g.addr); err != nil {
-		return err
-	}
-	g.closers = append(g.closers, g.conn.Close)
 	return nil
 }
 
@@ -106,16 +97,6 @@ func (g *loadSource) newPool(ctx context.Context, plan load.Plan) (pool *load.Po
 	return pool, err
 }
 
-// usage returns the resource usage of a remote generator, or nil if there is none or it does not
-// respond.
-func (g *loadSource) usage(ctx context.Context) *labv1.UsageResponse {
-	if g.conn == nil {
-		return nil
-	}
-	usage, _ := labv1.NewLabClient(g.conn).Usage(ctx, &labv1.UsageRequest{})
-	return usage
-}
-
 // onClose registers a cleanup function that cannot fail.
 func (g *loadSource) onClose(cleanup func()) {
 	g.closers = append(g.closers, func() error {
@@ -165,16 +146,11 @@ func configureRuntime(jobs []Job) (restore func()) {
 func PodEnvironment(ctx context.Context, pods *kube.Pods) (results.Environment, error) {
 	ctx, cancel := context.WithTimeout(ctx, defaultStartTimeout)
 	defer cancel()
-	addr, stop, err := pods.ForwardGenerator(ctx)
-	if err != nil {
-		return results.Environment{}, err
+	var g loadSource
+	if err := g.connect(ctx, pods, driver.Options{}); err != nil {
+		return results.Environment{}, errors.Join(err, g.close())
 	}
-	defer stop()
-	client, err := generator.Dial(ctx, addr, pods.GeneratorToken())
-	if err != nil {
-		return results.Environment{}, err
-	}
-	env := client.Environment
+	env := g.client.Environment
 	env.Machines = pods.NumHosts()
-	return env, client.Close()
+	return env, g.close()
 }

@@ -256,7 +256,7 @@ func (t *trial) selfName() string {
 func (t *trial) sample(ctx context.Context) testbed.Sample {
 	ownUsage := process.Usage(nil)
 	generatorUsage := make(chan *labv1.UsageResponse, 1)
-	go func() { generatorUsage <- t.generator.usage(ctx) }()
+	go func() { generatorUsage <- t.generator.client.Usage(ctx) }()
 	s := t.bed.Sample(ctx)
 	if usage := <-generatorUsage; usage != nil {
 		s.Usage[results.ProcessGenerator] = usage

@@ -51,6 +51,15 @@ func Dial(ctx context.Context, addr, token string) (*Client, error) {
 	return c, nil
 }
 
+// Usage returns the resource usage of the load generator, or nil if c is nil or it does not respond.
+func (c *Client) Usage(ctx context.Context) *labv1.UsageResponse {
+	if c == nil {
+		return nil
+	}
+	usage, _ := labv1.NewLabClient(c.conn).Usage(ctx, &labv1.UsageRequest{})
+	return usage
+}
+
 // Close closes the connection.
 func (c *Client) Close() error { return c.conn.Close() }
 
