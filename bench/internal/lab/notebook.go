@@ -26,7 +26,7 @@ func (n notebook) warn(warnings ...warning.Warning) { n.run.Warnings.Add(warning
 // describeServers records what a trial's servers have turned out to be, and corrects its variant
 // where they differ from it.
 func (n notebook) describeServers(v *experiment.Variant, s *variant.Spec, bed *testbed.Testbed) {
-	if processes := len(bed.Servers.Processes); processes > 0 { // a store without replication starts only one
+	if processes := len(bed.Processes); processes > 0 { // a store without replication starts only one
 		v.Config[param.Nodes.Name] = strconv.Itoa(processes)
 	}
 	s.Cluster.Nodes = len(bed.Nodes.Nodes())
@@ -38,7 +38,7 @@ func (n notebook) describeServers(v *experiment.Variant, s *variant.Spec, bed *t
 	if slices.ContainsFunc(bed.Nodes.Nodes(), hasProcess) {
 		n.recordEnvironment(v)
 	}
-	n.recordVersion(s.Driver.Name, bed.Servers.Version)
+	n.recordVersion(s.Driver.Name, bed.Version)
 }
 
 // recordDefaults corrects the settings of a variant that were left to the build that server-bin selects,

@@ -23,7 +23,7 @@ import (
 )
 
 func newTestbed(c *cluster.Cluster) *testbed.Testbed {
-	return &testbed.Testbed{Nodes: c, Observe: builtin.Monitor(c).Observe}
+	return &testbed.Testbed{Nodes: c, Servers: *builtin.Monitor(c)}
 }
 
 func newMonitor(c *cluster.Cluster) *lag.Monitor {

@@ -113,8 +113,8 @@ func New(ctx context.Context, options *Options, processes Processes, dir *rundir
 	if bed.Nodes.Certificate() != nil {
 		scheme = "https://"
 	}
-	for name, addr := range bed.PprofAddrs() {
-		p.baseURLs[name] = scheme + addr
+	for i, addr := range bed.PprofAddrs {
+		p.baseURLs[testbed.NodeName(uint64(i)+1)] = scheme + addr
 	}
 	if processes.Generator != "" {
 		p.baseURLs[results.ProcessGenerator] = "http://" + processes.Generator

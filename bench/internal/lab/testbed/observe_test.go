@@ -10,13 +10,13 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/results/rundir"
-	"raftlab/bench/target"
 )
 
 // Another store names only its leader, which is enough to tell that node's usage from the others'.
 func TestLeaderOfAnotherStore(t *testing.T) {
 	leader := 2
-	b := &Testbed{Servers: target.Servers{Leader: func(context.Context) (int, error) { return leader, nil }}}
+	b := &Testbed{}
+	b.Leader = func(context.Context) (int, error) { return leader, nil }
 	before := b.Sample(t.Context())
 	assert.EqualValues(t, 2, b.Sample(t.Context()).StagesSince(before, 0).Leader)
 	leader = 3

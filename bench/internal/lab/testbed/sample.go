@@ -71,15 +71,15 @@ func (b *Testbed) Sample(ctx context.Context) Sample {
 		}
 		wg.Wait()
 	}
-	for name, pid := range b.PIDs() {
-		if usage := processUsage(pid); usage != nil {
-			s.Usage[name] = usage
+	for i, p := range b.Processes {
+		if usage := processUsage(p.PID); usage != nil {
+			s.Usage[NodeName(uint64(i)+1)] = usage
 		}
 	}
-	if b.Observe == nil && b.Servers.Leader != nil { // another store reports nothing but its leader
+	if b.Observe == nil && b.Leader != nil { // another store reports nothing but its leader
 		ctx, cancel := context.WithTimeout(ctx, sampleTimeout)
 		defer cancel()
-		if id, err := b.Servers.Leader(ctx); err == nil && id > 0 {
+		if id, err := b.Leader(ctx); err == nil && id > 0 {
 			s.stages[uint64(id)] = &nodeStages{isLeader: true}
 		}
 	}
