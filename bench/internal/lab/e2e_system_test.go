@@ -244,3 +244,18 @@ func TestOverloadIsMeasured(t *testing.T) {
 	assert.Zero(t, trial.Failed())
 	assert.False(t, trial.Warnings.Has(warning.Backlog))
 }
+
+// Servers that fail to start are stopped, and what they have printed is saved.
+func TestOutputOfAFailedStartIsSaved(t *testing.T) {
+	var server *cluster.Process
+	addOtherStore(t, target.System{Start: func(ctx context.Context, _ target.Cluster) (_ *target.Servers, err error) {
+		const script = `echo 'ERROR no disk' >&2; echo '{"event":"ready","addr":"a"}'; read line`
+		server, err = cluster.StartProcess(ctx, "/bin/sh", "-c", script)
+		require.NoError(t, err)
+		return &target.Servers{Processes: []*cluster.Process{server}}, target.Permanent(errors.New("it broke"))
+	}})
+	run, _, err := tryExecute(t, "fixed: {target: mystore}\n"+briefMeasure, nil)
+	require.ErrorContains(t, err, "target mystore: it broke")
+	assert.Equal(t, []string{"logs/v01-r1-node1.log"}, run.Trials[0].Logs)
+	assert.ErrorContains(t, server.ExitError(), "SIGKILL")
+}

@@ -174,7 +174,7 @@ func (l *Lab) open(ctx context.Context, t *trial) error {
 }
 
 // start starts a trial's servers and connects its load generator.
-func (l *Lab) start(ctx context.Context, t *trial) error {
+func (l *Lab) start(ctx context.Context, t *trial) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout(t.spec))
 	defer cancel()
 	s := t.job.Variant.Spec()
@@ -182,8 +182,8 @@ func (l *Lab) start(ctx context.Context, t *trial) error {
 		Variant: s, MemoryLimit: l.planner.nodeMemory(t.batch, s), Seed: t.seed(),
 		BeforeClose: func() { l.noteInLog(noteStopping) },
 	}
-	if t.bed, t.startErr = testbed.Start(ctx, &l.config.Site, spec); t.startErr != nil {
-		return fmt.Errorf("target %s: %w", s.Driver.Name, t.startErr)
+	if t.bed, err = testbed.Start(ctx, &l.config.Site, spec); err != nil {
+		return fmt.Errorf("target %s: %w", s.Driver.Name, err)
 	}
 	l.noteInLog(noteStarted)
 	t.bed.NoteInSharedLog = l.noteInLog

@@ -128,17 +128,11 @@ func transferTime(s *variant.Spec) time.Duration {
 // keepOutput saves the end of each server's output if the trial is failed or invalid, and quotes
 // the line that most likely says why. Further calls do nothing.
 func (t *trial) keepOutput() {
-	if !t.isBroken() || t.result.Logs != nil {
+	if !t.isBroken() || t.result.Logs != nil || t.bed == nil {
 		return
 	}
-	var output map[uint64]string
-	if startErr, ok := errors.AsType[*testbed.StartError](t.startErr); ok { // it has quoted the output
-		output = startErr.Output
-	} else if bed := t.bed; bed != nil {
-		output = bed.Output()
-		t.addQuote(bed.QuoteOutput())
-	}
-
+	t.addQuote(t.bed.QuoteOutput())
+	output := t.bed.Output()
 	for _, id := range slices.Sorted(maps.Keys(output)) {
 		t.saveLog("-"+testbed.NodeName(id), output[id])
 	}

@@ -50,12 +50,11 @@ type trial struct {
 	pairedLengths map[pairing]lengths
 	inRealTime    func(fn func())
 
-	bed       *testbed.Testbed  // nil until the servers have started
+	bed       *testbed.Testbed  // nil until the servers have been launched
 	generator *loadSource       // nil until it has connected
 	keys      *external.DataSet // nil unless others may be using the store
 	isClosed  bool
 
-	startErr  error           // why the servers did not start, or nil
 	loadTime  time.Duration   // for which the servers have been under load, not counting the preload
 	interrupt <-chan struct{} // ends the window early; nil unless the trial is Interruptible
 	hasWindow atomic.Bool     // the measurement window has begun

@@ -25,20 +25,6 @@ var (
 	numberPattern = regexp.MustCompile(`[0-9a-f]*[0-9][0-9a-f.]*`)
 )
 
-// StartError is the failure to start a [Testbed].
-type StartError struct {
-	// Output is the result of [Testbed.Output] for the servers that were launched.
-	Output map[uint64]string
-
-	err error
-}
-
-// Error implements error.
-func (e *StartError) Error() string { return e.err.Error() }
-
-// Unwrap returns the cause.
-func (e *StartError) Unwrap() error { return e.err }
-
 // Output returns the end of what each server has printed, by node ID. It omits the servers that
 // have printed nothing, and may be called after Close.
 func (b *Testbed) Output() map[uint64]string {
