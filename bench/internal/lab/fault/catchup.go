@@ -9,13 +9,13 @@ import (
 	"time"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment/variant"
 	"raftlab/bench/internal/lab/lag"
 	"raftlab/bench/internal/lab/testbed"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/eventscript"
 	"raftlab/bench/internal/results/warning"
-	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 	"raftlab/transport"
 )
 
@@ -300,22 +300,22 @@ func (inj *Injector) trafficTo(ctx context.Context, id uint64) *sentTraffic {
 		if n.Exited() || n.Paused() {
 			continue
 		}
-		if st, err := inj.bed.Nodes.Status(ctx, n); err == nil && st.GetRole() == clusterv1.Role_ROLE_LEADER {
-			return trafficInStatus(st, id)
+		if o, err := inj.bed.ObserveProgress(ctx, n); err == nil && o.IsLeader {
+			return observedTraffic(o, id)
 		}
 	}
 	return nil
 }
 
-// trafficInStatus returns what a leader has sent to a node.
-func trafficInStatus(st *clusterv1.StatusResponse, id uint64) *sentTraffic {
-	counters := testbed.PeerCounters(st, id) // nil for a node that is not a member yet
+// observedTraffic returns what a leader has sent to a node.
+func observedTraffic(leader *driver.Observation, id uint64) *sentTraffic {
+	counters := leader.Links[id] // nil for a node that is not a member yet
 	return &sentTraffic{
 		CatchUpTraffic: results.CatchUpTraffic{
 			Messages:    counters["append_chunks_sent"],
 			ResentBytes: counters["entry_resent_bytes"],
 		},
-		term: st.GetTerm(),
+		term: leader.Term,
 	}
 }
 

@@ -45,7 +45,8 @@ func TestCatchUpTraffic(t *testing.T) {
 		},
 		"another leader": {before: status(1, early), after: status(2, late)},
 	} {
-		sent := trafficBetween(trafficInStatus(tt.before, 4), trafficInStatus(tt.after, 4))
+		before, after := driver.ObservationOf(tt.before), driver.ObservationOf(tt.after)
+		sent := trafficBetween(observedTraffic(before, 4), observedTraffic(after, 4))
 		assert.Equal(t, tt.want, totalTraffic([]*catchUp{{sent: sent}}), name)
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/internal/lab/testbed"
+	"raftlab/bench/internal/driver"
 )
 
 // cutLinks lists the partitioned links, and checks that both directions agree.
@@ -58,7 +58,7 @@ func TestLongestDelayPrevails(t *testing.T) {
 			time.Sleep(100 * time.Millisecond)
 			st, err := s.cluster.Status(t.Context(), s.cluster.Node(2))
 			require.NoError(t, err)
-			assert.EqualValues(t, want, testbed.PeerCounters(st, 3)["link_delay_nanos"])
+			assert.EqualValues(t, want, driver.ObservationOf(st).Links[3]["link_delay_nanos"])
 		}
 	})
 }

@@ -248,11 +248,6 @@ func (d *stallDetector) observe(r *replication) *StallError {
 	return stall
 }
 
-// PeerCounters returns a node's counters for one of its peers, or nil if it does not know that peer.
-func PeerCounters(st *clusterv1.StatusResponse, id uint64) map[string]uint64 {
-	return peerOf(st, id).GetCounters()
-}
-
 func peerOf(st *clusterv1.StatusResponse, id uint64) *clusterv1.PeerTransport {
 	for _, peer := range st.GetTransport() {
 		if peer.GetId() == id {
