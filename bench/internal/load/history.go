@@ -1,6 +1,7 @@
 package load
 
 import (
+	"hash/fnv"
 	"math"
 	"sync/atomic"
 	"time"
@@ -65,15 +66,9 @@ func (h *History) moveOrigin(delay time.Duration) {
 
 // HashValue returns the 64-bit FNV-1a hash of a value. It never returns 0.
 func HashValue(value []byte) uint64 {
-	const (
-		offsetBasis = 14695981039346656037
-		prime       = 1099511628211
-	)
-	h := uint64(offsetBasis)
-	for _, b := range value {
-		h = (h ^ uint64(b)) * prime
-	}
-	return max(h, 1)
+	h := fnv.New64a()
+	_, _ = h.Write(value) // it never fails
+	return max(h.Sum64(), 1)
 }
 
 // sampler records the histories of a sample of keys that is evenly spaced over the key space. It
