@@ -20,19 +20,17 @@ func toJSON(v any) (string, error) {
 
 // manifestValues holds the values for the templates in manifests.yaml.
 type manifestValues struct {
+	serverSpec // the load generator has only a Command
+
 	JobName      string // of the load generator's Job, which also identifies the run
 	JobUID       string
 	Component    string // "generator" or "server"
 	SetName      string // of the StatefulSet
 	Image        string
-	Command      []string
 	Port         int // the startup probe waits for it to open
-	Replicas     int
 	LeaseSeconds int
-	Volume       string            // mount path of a persistent volume; empty for none
-	Secret       map[string][]byte // files in /certs; nil for none
-	Hosts        []string          // Kubernetes nodes that the pods may run on; nil for any
-	Generator    *manifestValues   // for servers, which avoid the load generator's host
+	Hosts        []string        // Kubernetes nodes that the pods may run on; nil for any
+	Generator    *manifestValues // for servers, which avoid the load generator's host
 }
 
 // selector returns the label selector that matches the pods of this component.

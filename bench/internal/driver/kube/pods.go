@@ -73,7 +73,7 @@ func Start(ctx context.Context, runID, image string, servers int) (*Pods, error)
 			JobName:      "raftbench-" + runID,
 			Component:    "generator",
 			Image:        image,
-			Command:      generatorCommand(generatorPort, token),
+			serverSpec:   serverSpec{Command: generatorCommand(generatorPort, token)},
 			Port:         generatorPort,
 			LeaseSeconds: int(Lease.Seconds()),
 		},

@@ -33,11 +33,8 @@ func (p *Pods) startServers(ctx context.Context, spec serverSpec) (*serverSet, e
 	values := p.generator
 	values.Component = "server"
 	values.SetName = fmt.Sprintf("%s-%d", values.JobName, p.numSets.Add(1))
-	values.Replicas = spec.Replicas
-	values.Command = spec.Command
+	values.serverSpec = spec
 	values.Port = clientPort
-	values.Volume = spec.Volume
-	values.Secret = spec.Secret
 	values.Hosts = p.serverHosts
 	values.Generator = &p.generator
 	if _, err := create(ctx, "servers", &values); err != nil {
