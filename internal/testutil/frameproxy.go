@@ -29,22 +29,7 @@ func StartFrameProxy(t testing.TB, backend string) *FrameProxy {
 	t.Helper()
 	listener := Listen(t)
 	p := &FrameProxy{Addr: listener.Addr().String()}
-	ctx, cancel := context.WithCancel(context.Background())
-	var running sync.WaitGroup
-	running.Go(func() {
-		for {
-			downstream, err := listener.Accept()
-			if err != nil {
-				return
-			}
-			running.Go(func() { p.serve(ctx, downstream, backend) })
-		}
-	})
-	t.Cleanup(func() {
-		_ = listener.Close()
-		cancel()
-		running.Wait()
-	})
+	serveConns(t, listener, func(ctx context.Context, _ int, downstream net.Conn) { p.serve(ctx, downstream, backend) })
 	return p
 }
 

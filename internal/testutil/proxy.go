@@ -48,16 +48,25 @@ func TCPProxy(t testing.TB, backends ...string) *Proxy {
 func TCPProxyOn(t testing.TB, listener net.Listener, backends ...string) *Proxy {
 	t.Helper()
 	p := &Proxy{Addr: listener.Addr().String()}
+	serveConns(t, listener, func(ctx context.Context, index int, downstream net.Conn) {
+		p.pipe(ctx, downstream, backends[index%len(backends)])
+	})
+	return p
+}
+
+// serveConns calls serve in a goroutine for each connection, which it numbers from 0. When the test ends, it closes the
+// listener, cancels the context, and waits for the calls.
+func serveConns(t testing.TB, listener net.Listener, serve func(ctx context.Context, index int, conn net.Conn)) {
+	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() {
-		for {
-			downstream, err := listener.Accept()
+		for index := 0; ; index++ {
+			conn, err := listener.Accept()
 			if err != nil {
 				return
 			}
-			backend := backends[p.next(len(backends))]
-			running.Go(func() { p.pipe(ctx, downstream, backend) })
+			running.Go(func() { serve(ctx, index, conn) })
 		}
 	})
 	t.Cleanup(func() {
@@ -65,7 +74,6 @@ func TCPProxyOn(t testing.TB, listener net.Listener, backends ...string) *Proxy 
 		cancel()
 		running.Wait()
 	})
-	return p
 }
 
 // pipe copies bytes in both directions until either connection or ctx ends.
