@@ -19,7 +19,6 @@ import (
 	"sync"
 	"time"
 
-	"raftlab/bench/cluster"
 	"raftlab/bench/internal/lab/generator"
 	"raftlab/bench/internal/lab/testbed"
 	"raftlab/bench/internal/results"
@@ -50,9 +49,6 @@ type Processes struct {
 	Self string
 }
 
-// leaderTimeout limits the search for the leader of a store whose nodes don't report their state.
-const leaderTimeout = 2 * time.Second
-
 // errOwnCPUProfile takes the place of the CPU profile of this process, which can run only one.
 var errOwnCPUProfile = errors.New("--profile cpu is profiling the same process; see --profile-dir")
 
@@ -61,11 +57,9 @@ var errOwnCPUProfile = errors.New("--profile cpu is profiling the same process; 
 type Profiler struct {
 	options     *Options
 	dir         *rundir.Dir
-	nodes       *cluster.Cluster
 	self        string            // see Processes
 	baseURLs    map[string]string // URLs of the debug ports, by process name
 	client      http.Client
-	firstLeader string       // the leader before the window; set only if the nodes don't report their state
 	stopServing func() error // nil unless this process serves pprof
 
 	firstHeaps map[string]capture // by process name; set by Prepare
@@ -100,7 +94,6 @@ func New(ctx context.Context, options *Options, processes Processes, dir *rundir
 	p := &Profiler{
 		options:  options,
 		dir:      dir,
-		nodes:    bed.Nodes,
 		self:     processes.Self,
 		baseURLs: map[string]string{},
 		captures: map[string]map[string]capture{},
@@ -118,9 +111,6 @@ func New(ctx context.Context, options *Options, processes Processes, dir *rundir
 	}
 	if processes.Generator != "" {
 		p.baseURLs[results.ProcessGenerator] = "http://" + processes.Generator
-	}
-	if bed.Observe == nil && len(p.baseURLs) > 0 {
-		p.firstLeader = p.currentLeader(ctx)
 	}
 	if p.self == "" {
 		return p, nil
@@ -273,7 +263,10 @@ func (p *Profiler) Finish(ctx context.Context, t *results.Trial) {
 		p.keep(name, "goroutine", p.fetch(ctx, name, "goroutine"))
 	}
 
-	leader := p.steadyLeader(ctx, t)
+	var leader string // the node that led at both ends of the window, if there is one
+	if t.Stages != nil && t.Stages.Leader != 0 {
+		leader = testbed.NodeName(t.Stages.Leader)
+	}
 	p.dirs = roleDirs(slices.Sorted(maps.Keys(p.captures)), leader)
 	subject := leader
 	if p.captures[results.ProcessShared] != nil {
@@ -357,29 +350,6 @@ func (p *Profiler) summarize(t *results.Trial, name, dir string) error {
 }
 
 func isServer(name string) bool { return name != results.ProcessGenerator }
-
-// currentLeader returns the process name of the leader, or "" if it is unknown.
-func (p *Profiler) currentLeader(ctx context.Context) string {
-	ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
-	defer cancel()
-	leader, err := p.nodes.Leader(ctx)
-	if err != nil {
-		return ""
-	}
-	return testbed.NodeName(leader.ID)
-}
-
-// steadyLeader returns the process name of the node that was the leader at both ends of the window, or
-// "" if there is none. If the nodes report their terms, these must be the same too.
-func (p *Profiler) steadyLeader(ctx context.Context, t *results.Trial) string {
-	switch {
-	case t.Stages != nil && t.Stages.Leader != 0:
-		return testbed.NodeName(t.Stages.Leader)
-	case p.firstLeader != "" && p.firstLeader == p.currentLeader(ctx):
-		return p.firstLeader
-	}
-	return ""
-}
 
 // roleDirs returns the directory of each process: leader, and follower or follower-1, follower-2 and so
 // on. Processes other than nodes keep their names, and so do the nodes if leader is empty.
