@@ -157,16 +157,12 @@ func (l *Lab) open(ctx context.Context, t *trial) error {
 		return nil
 	}
 	err = errors.Join(err, t.close())
-	switch fatal := t.fatal(err); {
-	case fatal != nil:
-		return fatal
-	case load.IsPermanent(err): // the other variants may still start
+	l.failures.starts++
+	if load.IsPermanent(err) { // the other variants may still start
 		l.failures.starts = 0
-	default:
-		if l.failures.starts++; l.failures.starts == maxFailedStarts {
-			return fmt.Errorf("%d consecutive trials failed to start; last error: %s: %w",
-				maxFailedStarts, t.variant.Name, err)
-		}
+	}
+	if l.failures.starts == maxFailedStarts {
+		return fmt.Errorf("%d consecutive trials failed to start; last error: %s: %w", maxFailedStarts, t.variant.Name, err)
 	}
 	t.fail(err)
 	t.keepOutput()
@@ -218,9 +214,9 @@ func (l *Lab) provideData(ctx context.Context, t *trial) error {
 func (l *Lab) finish(ctx context.Context, t *trial, measureErr error) error {
 	t.saveRecording(ctx)
 	err := errors.Join(measureErr, t.close())
-	switch fatal := cmp.Or(ctx.Err(), t.fatal(err)); {
-	case fatal != nil:
-		return fatal
+	switch {
+	case ctx.Err() != nil:
+		return ctx.Err()
 	case load.IsPermanent(err):
 		t.fail(err)
 	case err != nil:

@@ -111,15 +111,6 @@ func (t *trial) fail(err error) {
 	}
 }
 
-// fatal returns the error with which the run must stop after an error of the trial, or nil if it can
-// continue.
-func (t *trial) fatal(err error) error {
-	if errors.As(err, new(*results.UsageError)) { // such as a remote load generator from another build
-		return fmt.Errorf("%s: %w", t.variant.Name, err)
-	}
-	return nil
-}
-
 // isRunnable reports whether the trial has not failed so far.
 func (t *trial) isRunnable() bool { return t.result.Outcome != results.OutcomeFailed }
 
