@@ -36,7 +36,8 @@ func downtimeHeadline(r *report.Report, result *answer.Result) string {
 	var clauses []string
 	for i, name := range advice.NameEach(r, ids...) {
 		v := r.Variant(ids[i])
-		if r.Run.ComparesStores() && v.Variant.DetectsKilledLeader() { // the conditions have only shared settings
+		// The conditions have only the settings that all stores share.
+		if r.Run.ComparesStores() && v.Variant.DetectsKilledLeader() && !v.KeyInGroup.Has(param.DetectByConnection.Name) {
 			name = phrase.Aside(name, param.DetectByConnection.Flag())
 		}
 		clauses = append(clauses, formatDowntime(r, v)+" with "+name)

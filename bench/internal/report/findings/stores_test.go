@@ -80,3 +80,21 @@ func TestDowntimeBesideOtherStoresNamesTheFailureDetector(t *testing.T) {
 	r := reporttest.NewReport(runtest.Plan(b.Run, design.Question{IsDescriptive: true}))
 	assert.Contains(t, r.Conclusions()[0].Text, "1 s with raftkv (failure-detector=connection) and 1 s with ours.")
 }
+
+func TestDowntimeNamesAVariedFailureDetectorOnce(t *testing.T) {
+	b := runtest.NewBuilder(1, results.ExperimentInfo{
+		Axes: []string{"target", "failure-detector"}, Metric: results.MetricDowntime, Repetitions: 4, DurationS: 2,
+	})
+	b.AddMeasured(500, 4e5, "target=raftkv", "failure-detector=connection")
+	b.AddMeasured(500, 4e5, "target=raftkv", "failure-detector=timeout")
+	b.AddMeasured(500, 4e5, "target=ours").Hosted = true
+	for _, v := range b.Run.Variants {
+		v.Config["events"] = "kill leader at 1s"
+	}
+	b.AddTrials()
+	for i := range b.Run.Trials {
+		b.Run.Trials[i].DowntimeNs = 1e9
+	}
+	r := reporttest.NewReport(runtest.Plan(b.Run, design.Question{IsDescriptive: true}))
+	assert.Contains(t, r.Conclusions()[0].Text, "1 s with raftkv failure-detector=connection, 1 s with timeout")
+}
