@@ -13,6 +13,7 @@ import (
 // Constant fsyncs keep the nodes in step, which hides some differences between settings and inflates others.
 // Each tail has a p99 of 3.3 times the mean.
 func TestDiskTailChangesComparisons(t *testing.T) {
+	testutil.SkipIfShort(t)
 	testutil.SkipIfRace(t, onlyChecksConclusions)
 	type interval struct{ lo, hi float64 }
 	type comparison struct {

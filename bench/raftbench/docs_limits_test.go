@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"raftlab/internal/simnet"
+	"raftlab/internal/testutil"
 	"raftlab/transport"
 )
 
@@ -34,6 +35,7 @@ func TestDocumentedLimitsAreTheTestedOnes(t *testing.T) {
 // backlog has both worst cases: more than a message of tiny entries, whose framing weighs the most,
 // and the largest command.
 func TestDocumentedLimitsAreSafe(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	const minEntrySize = 10 // a command of one byte with its term, index and framing
 

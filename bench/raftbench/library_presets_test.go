@@ -209,6 +209,7 @@ func TestRatisReadsWithoutAQuorum(t *testing.T) {
 
 // An append waits for an fsync of each one before it, so a write takes one more than there are appends in flight.
 func TestAppendsQueueAtFollowersWithRatisPreset(t *testing.T) {
+	testutil.SkipIfShort(t)
 	const (
 		load = "--preset ratis --link-delay 2ms --disk-delay 100ms -c 64 --keys 10 --warmup 3s -d 4s"
 		two  = " --set raft.grpc.server.leader.outstanding.appends.max=2"

@@ -9,9 +9,12 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"raftlab/internal/testutil"
 )
 
 func TestDowntimeOfAClosedLoopLeadsToAnOpenLoop(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Chdir(t.TempDir())
 	code, stdout, stderr := raftbench(t.Context(), "run", "--topology=simulated", "--cores=0", "--keys=10", "-c", "2",
 		"--think-time=5ms", "--link-delay=10ms", "-d", "4s", "--events", "partition leader at 500ms for 1s")

@@ -10,10 +10,12 @@ import (
 
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study"
+	"raftlab/internal/testutil"
 )
 
 // A stalled fsync belongs to its node, and the garbage collections of in-process nodes to none of them.
 func TestActivityShowsAStalledDisk(t *testing.T) {
+	testutil.SkipIfShort(t)
 	run := execute(t, "name: x\nmetric: downtime-ns\n"+
 		"fixed: {topology: in-process, storage: wal, keys: 10, clients: 8, rate: 200,\n"+
 		"  events: stall-disk 2 at 200ms for 1s}\n"+

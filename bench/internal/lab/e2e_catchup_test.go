@@ -34,6 +34,7 @@ func simulateEvents(t *testing.T, fixed, rest string, isGiven bool) *results.Run
 }
 
 func TestTrialEndsAfterItsCatchUp(t *testing.T) {
+	testutil.SkipIfShort(t)
 	const fixed = "link-delay: 5ms, rate: 10, keys: 10"
 	const vary = "vary: {events: [reconnect at 100ms, join at 100ms; partition 3 at 2s for 100ms]}"
 	whole := simulateEvents(t, fixed, vary, true)
@@ -115,6 +116,7 @@ func TestSourceOfACatchUp(t *testing.T) {
 
 // The node that restarts first has no peer yet, but it may become the leader that the others have to reach.
 func TestAllNodesCatchUpAfterAllHaveRestarted(t *testing.T) {
+	testutil.SkipIfShort(t)
 	const kills = "kill 3 at 200ms; kill 2 at 300ms; kill 1 at 500ms; " // only node 1 has the longest log
 	const restarts = "restart killed at 600ms; restart killed at 700ms; restart killed at 1900ms"
 	trial := simulateEvents(t, "storage: wal, rate: 50, keys: 10, events: "+kills+restarts, "", true).Trials[0]

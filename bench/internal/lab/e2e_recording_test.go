@@ -19,6 +19,7 @@ import (
 	"raftlab/bench/internal/results/recording"
 	"raftlab/bench/internal/study/all"
 	"raftlab/internal/simnet"
+	"raftlab/internal/testutil"
 )
 
 // record runs a simulated load with the given settings, and reads its recording from the run directory.
@@ -97,7 +98,7 @@ func stepsOf(d *chart.Sequence) (labels []string) {
 func TestDiagramFollowsARequestAmongOthers(t *testing.T) {
 	const wal, far = "clients: 16, storage: wal, disk-delay: 10ms, link-delay: 1ms, ", "clients: 4, link-delay: 5ms, "
 	const early = wal + "raft-loop: early-apply, disk-delay@1: 25ms"
-	for settings, want := range map[string]string{
+	for settings, want := range testutil.OnlyIfShort(t, map[string]string{
 		wal + "raft-loop: serial":       `fsync on the leader; replication: append to .*fsync on node .; replication`,
 		wal + "calls: batched":          `append to node .; .*fsync on node .; replication: acknowledgment`,
 		far + "op: rmw":                 `^client and RPC, or the get[^;]*; replication: append to node .; replication`,
@@ -107,7 +108,7 @@ func TestDiagramFollowsARequestAmongOthers(t *testing.T) {
 
 		early:                         `fsync on node .; replication: acknowledgment$`,
 		early + ", log-retention: 1B": `fsync on node .; .*fsync on the leader$`,
-	} {
+	}, wal+"raft-loop: serial") {
 		_, r := record(t, settings)
 		assert.Regexp(t, want, strings.Join(stepsOf(plot.SequenceDiagrams(r)[0]), "; "), settings)
 	}

@@ -69,6 +69,7 @@ measure: {warmup: 100ms, duration: 1s, repetitions: 1}`, func(o *options) {
 
 // The downtime is what is left of the followers' promises. Each lasts 1 s, and is renewed after 432 ms.
 func TestRepetitionsKillTheLeaderInDifferentPhasesOfItsLease(t *testing.T) {
+	testutil.SkipIfShort(t)
 	run := execute(t, `
 name: x
 fixed: {topology: simulated, cores: 0, op: mixed, rate: 100, arrivals: even, keys: 4, link-delay: 1ms,
@@ -292,6 +293,7 @@ measure: {warmup: 0s, duration: 3s, repetitions: 1}`, rate), nil)
 }
 
 func TestOpenLoopKeepsItsRateOverALongLink(t *testing.T) {
+	testutil.SkipIfShort(t)
 	run := execute(t, `
 name: x
 fixed: {topology: simulated, cores: 0, rate: 1000, link-delay: 100ms}

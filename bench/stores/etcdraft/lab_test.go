@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/raftbench"
+	"raftlab/internal/testutil"
 )
 
 func TestMain(m *testing.M) {
@@ -80,11 +81,11 @@ func TestCorrectUnderFaults(t *testing.T) {
 			"restart killed at 3500ms; partition leader at 4500ms for 1s; stall-disk leader at 6s for 1s; " +
 			"partition follower at 7s for 1s"
 	)
-	for name, settings := range map[string]string{
+	for name, settings := range testutil.OnlyIfShort(t, map[string]string{
 		"defaults": "",
 		"async":    "--set AsyncStorageWrites=true",
 		"etcd":     "--set PreVote=true --set CheckQuorum=true --set inflight-read-rounds=1",
-	} {
+	}, "defaults") {
 		t.Run(name, func(t *testing.T) {
 			run := simulate(t, load+settings, "--events", events)
 			run.requireVerified(t)

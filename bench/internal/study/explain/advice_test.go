@@ -18,6 +18,7 @@ import (
 	"raftlab/bench/internal/study/explain"
 	"raftlab/bench/stores/etcdraft"
 	"raftlab/bench/stores/hashicorp"
+	"raftlab/internal/testutil"
 	"raftlab/kv/setting"
 )
 
@@ -54,7 +55,7 @@ func TestAdviceCanBeFollowed(t *testing.T) {
 	const higherLimit = "max-message-size=16MiB (MaxRecvMsgSize) append-size=8MiB (MaxSizePerMsg)"
 	const shortLog = "log-retention=256KiB snapshot-rate=1MB/s "
 	longerLog := gains{"log-retention=1MiB": 10, "log-retention=64MiB": 10, "snapshot-rate=4MB/s": 2}
-	for name, tt := range map[string]struct {
+	for name, tt := range testutil.OnlyIfShort(t, map[string]struct {
 		system system
 		want   string
 		rows   []string
@@ -336,7 +337,7 @@ func TestAdviceCanBeFollowed(t *testing.T) {
 			system: system{flags: "preset=etcd " + stall, reached: "elections_won", gains: gains{"ElectionTick=40": 2}},
 			want:   "No option was shown to help.",
 		},
-	} {
+	}, "an option of a library", "a slow join", "a static window is undone", "values that do not fit") {
 		t.Run(name, func(t *testing.T) {
 			r, _ := tt.system.explain(t)
 			assert.Equal(t, tt.want, r.Conclusions()[0].Statement())

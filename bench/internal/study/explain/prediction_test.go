@@ -12,6 +12,7 @@ import (
 	"raftlab/bench/internal/lab"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/testsupport/labtest"
+	"raftlab/internal/testutil"
 )
 
 // screened returns the names of the changes that get a trial.
@@ -42,7 +43,7 @@ func TestOnlyAFasterLinkHasHeadroomOnAFullOne(t *testing.T) {
 
 func TestOnlyWhatCanHelpIsTried(t *testing.T) {
 	type gains = map[string]float64
-	for name, tt := range map[string]struct {
+	for name, tt := range testutil.OnlyIfShort(t, map[string]struct {
 		system         system
 		tried, untried string // names of variants, separated by commas
 	}{
@@ -190,7 +191,7 @@ func TestOnlyWhatCanHelpIsTried(t *testing.T) {
 			},
 			tried: "tcp-buffer=1MiB", untried: "tcp-buffer=256KiB",
 		},
-	} {
+	}, "compression on a full link", "two limits that hide each other", "a design with a predicted gain") {
 		t.Run(name, func(t *testing.T) {
 			names := tt.system.screened(t)
 			for name := range strings.SplitSeq(tt.tried, ", ") {
@@ -206,14 +207,14 @@ func TestOnlyWhatCanHelpIsTried(t *testing.T) {
 }
 
 func TestScreeningHasABriefWindow(t *testing.T) {
-	for flags, want := range map[string]time.Duration{
+	for flags, want := range testutil.OnlyIfShort(t, map[string]time.Duration{
 		"":                                  250 * time.Millisecond,
 		"rate=100":                          time.Minute,
 		"link-delay@3=5ms":                  time.Minute,
 		"events=slow+2+by+1ms+at+1s+for+1s": time.Minute,
 		"rate=100 metric=ops/s":             time.Minute,
 		"metric=p99":                        time.Minute,
-	} {
+	}, "", "rate=100") {
 		settings, name, _ := strings.Cut(flags, "metric=")
 		metric, err := results.ParseMetric(cmp.Or(name, results.MetricAuto))
 		require.NoError(t, err)

@@ -17,6 +17,7 @@ import (
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/explain"
 	"raftlab/bench/internal/testsupport/labtest"
+	"raftlab/internal/testutil"
 )
 
 func TestEachChangeGetsALineAsItIsTried(t *testing.T) {
@@ -49,7 +50,7 @@ func TestLongRunIsAnnouncedAfterItsBaseline(t *testing.T) {
 	const advice = `^the rest will take roughly \d+ minutes; to shorten it, lower `
 	workload := filepath.Join(t.TempDir(), "workload")
 	require.NoError(t, os.WriteFile(workload, []byte("recordcount=100000\nreadproportion=0\nupdateproportion=1\n"), 0o600))
-	for _, tt := range []struct {
+	for _, tt := range testutil.FewIfShort(t, []struct {
 		flags  string
 		takes  time.Duration
 		warmup float64
@@ -66,7 +67,7 @@ func TestLongRunIsAnnouncedAfterItsBaseline(t *testing.T) {
 		{flags: "keys=9000000", takes: time.Second, want: advice + "--keys$"}, // only the confirmation has them all
 		{flags: "keys=10", takes: time.Minute, fixed: 9 * time.Second, want: "minutes, or less if the gains are clear; "},
 		{flags: "workload=" + workload, takes: 3 * time.Minute, want: advice + "--keys$"},
-	} {
+	}) {
 		load := runnerFor(t, tt.flags)
 		if tt.fixed > 0 {
 			load.Experiment.Measure.FixDuration(tt.fixed)

@@ -14,9 +14,11 @@ import (
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/study/explain"
 	"raftlab/bench/internal/testsupport/labtest"
+	"raftlab/internal/testutil"
 )
 
 func TestErrorInAnyRoundEndsTheScreening(t *testing.T) {
+	testutil.SkipIfShort(t)
 	s := system{
 		flags:   "preset=etcd disk-delay=10ms link-delay=1ms lanes=shared PreVote=false",
 		reached: "tcp_buffer_reached log_retention_reached",

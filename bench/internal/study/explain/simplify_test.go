@@ -20,6 +20,7 @@ import (
 	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/study/explain"
 	"raftlab/bench/internal/testsupport/labtest"
+	"raftlab/internal/testutil"
 )
 
 // valuesOf returns the values that a setting has in consecutive jobs, without repeating one.
@@ -41,7 +42,7 @@ func TestStoreIsSmallUnlessItsSizeCanMatter(t *testing.T) {
 	)
 	gains := map[string]float64{"MaxAppendEntries=256": 3}
 	small, full := []string{"1000"}, []string{"50000"}
-	for name, tt := range map[string]struct {
+	for name, tt := range testutil.OnlyIfShort(t, map[string]struct {
 		system          system
 		screened        []string
 		confirmed, note string
@@ -71,7 +72,7 @@ func TestStoreIsSmallUnlessItsSizeCanMatter(t *testing.T) {
 		"scans":                       {system: system{flags: large + "op=scan"}, screened: full},
 		"few keys":                    {system: system{flags: fullBatches + "keys=10"}, screened: []string{"10"}},
 		"the default keys":            {system: system{flags: fullBatches}, screened: []string{"10000"}},
-	} {
+	}, "an idle CPU", "a catch-up") {
 		t.Run(name, func(t *testing.T) {
 			r, jobs := tt.system.explain(t)
 			assert.Equal(t, tt.screened, valuesOf(jobs, "keys"))
@@ -212,7 +213,7 @@ func TestOnlyAClearAndSteadyGainIsConfirmedBriefly(t *testing.T) {
 	}
 	withTail := withSecond(1)
 	withTail.tailGains = map[string]float64{"codec=zero-copy": 3}
-	for name, tt := range map[string]struct {
+	for name, tt := range testutil.OnlyIfShort(t, map[string]struct {
 		system   system
 		isBrief  bool
 		controls int
@@ -230,7 +231,7 @@ func TestOnlyAClearAndSteadyGainIsConfirmedBriefly(t *testing.T) {
 		"enough with the preload":       {system: system{flags: frequent + "keys=9000", gains: gain(2)}},
 		"a slow follower":               {system: system{flags: fullBatches + "link-delay@3=9ms", gains: gain(2)}},
 		"a load that fails":             {system: system{flags: fullBatches, remedies: "MaxAppendEntries=256"}},
-	} {
+	}, "a clear gain", "a small gain") {
 		t.Run(name, func(t *testing.T) {
 			load := tt.system.load(t)
 			load.Experiment.Measure.FixDuration(9 * time.Second)

@@ -75,7 +75,7 @@ func TestLawOfDelivery(t *testing.T) {
 	fixed := testutil.SeedsFrom(0, 16)
 	if testing.Short() {
 		t.Log("skipped most seeds with -short")
-		fixed = fixed[:3]
+		fixed = fixed[:1]
 	}
 	testutil.ForSeeds(t, fixed, 200, func(t *testing.T, seed uint64) {
 		l := drawMixedLoad(rand.New(rand.NewPCG(seed, 0)))
@@ -137,6 +137,7 @@ func (l mixedLoad) checkCounts(t *testing.T, o outcome, trial *results.Trial) {
 }
 
 func TestStaleGetsDoNotWaitForStalledPuts(t *testing.T) {
+	testutil.SkipIfShort(t)
 	_, run := runSimulation(t, "--op mixed --read stale --rate 200 --keys 10 --link-delay 5ms --storage wal -d 6s "+
 		"--seed 1 --events", "stall-disk leader at 1s for 3s")
 	trial := run.Trials[0]

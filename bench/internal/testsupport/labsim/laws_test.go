@@ -72,6 +72,7 @@ func TestLaws(t *testing.T) {
 
 // Latencies beyond the range of a histogram break the laws, so the report has to admit to them.
 func TestClampedLatencyIsReported(t *testing.T) {
+	testutil.SkipIfShort(t)
 	reportOf := func(load string, wantCode int) string { // each waiting put adds a second to the latency
 		o := runCommand(t, groundTruth{Throughput: 1, Deterministic: true}, 1, "--set op=put --keys 2 --duration 15m "+load)
 		assert.Equal(t, wantCode, o.code, o.stderr)

@@ -130,6 +130,7 @@ func TestWindowCountsSnapshots(t *testing.T) {
 
 // Each put takes one fsync, so the planned window would have 40 of them.
 func TestWindowCountsFsyncsThatVary(t *testing.T) {
+	testutil.SkipIfShort(t)
 	const load = "--nodes 1 -c 1 --keys 1 --storage wal --disk-delay 100ms --seed 1 --disk-delay-p99 "
 	trial, _ := simulate(t, load+"300ms")
 	assert.InDelta(t, 1100, trial.Counters["wal_fsyncs"], 150)
@@ -169,6 +170,7 @@ func TestLongRunOfRandomLoads(t *testing.T) {
 const fastLoad = "-c 32 --calls batched --storage wal --link-delay 200us --think-time 1ms"
 
 func TestComparisonCountsFewerOperations(t *testing.T) {
+	testutil.SkipIfShort(t)
 	run, output := simulateRun(t, fastLoad+asComparison)
 	require.Len(t, run.Trials, 2, output)
 	for _, trial := range run.Trials {
@@ -202,6 +204,7 @@ func TestHarmlessLossesAreNotAwaited(t *testing.T) {
 }
 
 func TestSpentBudgetIsReported(t *testing.T) {
+	testutil.SkipIfShort(t)
 	trial, output := simulate(t, "--nodes 1 --rate 1 --keys 2 --op mixed --read-ratio 0.99")
 	assert.Contains(t, output, "the window used up its budget before it had counted 12 operations of the rarest kind")
 	assert.InDelta(t, 1200, trial.Warnings[0].Estimate.Center, 1, "the seconds that it would need")

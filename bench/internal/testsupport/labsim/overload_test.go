@@ -104,7 +104,7 @@ func TestLawOfOverload(t *testing.T) {
 	fixed := []uint64{2, 5, 1, 3, 4, 6, 7, 10}
 	if testing.Short() {
 		t.Log("skipped the slower seeds with -short")
-		fixed = fixed[:2]
+		fixed = fixed[:1]
 	}
 	testutil.ForSeeds(t, fixed, 20, func(t *testing.T, seed uint64) {
 		kind := kindsOfRun[seed%uint64(len(kindsOfRun))]
@@ -192,6 +192,7 @@ func TestOverloadedVariantIsExcluded(t *testing.T) {
 }
 
 func TestRecoveryIsNoOverload(t *testing.T) {
+	testutil.SkipIfShort(t)
 	for _, events := range []string{"partition leader at 1s for 2s", "stall-disk leader at 3500ms for 1s"} {
 		o, run := runSimulation(t, "--seed 1 --link-delay 1ms --storage wal --rate 50 -d 5s --events", events)
 		assert.False(t, run.Trials[0].Overloaded, events)

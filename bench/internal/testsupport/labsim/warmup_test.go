@@ -70,6 +70,7 @@ func TestColdVariantIsNotCompared(t *testing.T) {
 
 // The suggested command has the flag that a conclusion or a warning asks for.
 func TestSuggestedCommandHasTheRemedy(t *testing.T) {
+	testutil.SkipIfShort(t)
 	o := runCommand(t, groundTruth{Throughput: 100}, 1, "quick --vary op=put,get --set clients=64 --set rate=95")
 	assert.Regexp(t, `Use a longer --duration.* Run longer trials .* --duration 1m40s`, o.report())
 
