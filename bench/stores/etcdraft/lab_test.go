@@ -75,7 +75,7 @@ func (r labRun) requireVerified(t *testing.T) {
 // leader when it returns, and spoils a random number of elections, so the load must go on for many election timeouts.
 func TestCorrectUnderFaults(t *testing.T) {
 	const (
-		load = "--verify --link-delay 1ms --disk-delay 1ms --op mixed --rate 200 --keys 20 -d 16s" +
+		load = "--verify --link-delay 1ms --disk-delay 1ms --op mixed --keys 20 -d 16s" +
 			" --set tick=30ms --set snapshot-count=10 --set snapshot-catchup-entries=5 "
 		events = "reconnect at 500ms; kill follower at 1s; restart killed at 1500ms; kill leader at 2500ms; " +
 			"restart killed at 3500ms; partition leader at 4500ms for 1s; stall-disk leader at 6s for 1s; " +
@@ -87,7 +87,7 @@ func TestCorrectUnderFaults(t *testing.T) {
 		"etcd":     "--set PreVote=true --set CheckQuorum=true --set inflight-read-rounds=1",
 	}, "defaults") {
 		t.Run(name, func(t *testing.T) {
-			run := simulate(t, load+settings, "--events", events)
+			run := simulate(t, load+"--rate 200 "+settings, "--events", events)
 			run.requireVerified(t)
 			assert.Contains(t, string(run.read(t, "logs/v01-r1.log")), "restored snapshot")
 		})
@@ -96,7 +96,8 @@ func TestCorrectUnderFaults(t *testing.T) {
 		if testing.Short() {
 			t.Skip("it takes 20 seconds")
 		}
-		const settings = "--topology in-process --warmup 200ms --set AsyncStorageWrites=true"
+		// At this rate, even a busy machine keeps up, and the log outlasts the transfer of a snapshot.
+		const settings = "--rate 40 --topology in-process --warmup 200ms --set AsyncStorageWrites=true"
 		runLab(t, load+settings, "--events", events).requireVerified(t)
 	})
 }

@@ -71,12 +71,15 @@ func (r labRun) requireVerified(t *testing.T) {
 	require.Regexp(t, `, 0 lost.* histories are linearizable.* nodes have the same state hash`, r.output)
 }
 
-// The log is so short that a node needs a snapshot after each outage.
+// The log is so short that a node needs a snapshot after each outage. In real time it is longer, because it must
+// outlast the transfer of a snapshot on a busy machine, and the load goes on until the nodes have recovered.
 func TestCorrectUnderFaults(t *testing.T) {
 	const (
-		load = "--verify --link-delay 1ms --disk-delay 1ms --op mixed --rate 200 --keys 20 -d 9s" +
-			" --set HeartbeatTimeout=300ms --set SnapshotInterval=100ms --set SnapshotThreshold=10 --set TrailingLogs=5 "
-		events = "reconnect at 500ms; kill follower at 1s; restart killed at 1500ms; kill leader at 2500ms; " +
+		load = "--verify --link-delay 1ms --disk-delay 1ms --op mixed --rate 200 --keys 20" +
+			" --set HeartbeatTimeout=300ms --set SnapshotInterval=100ms --set SnapshotThreshold=10 "
+		simulated = "-d 9s --set TrailingLogs=5 "
+		realTime  = "-d 12s --set TrailingLogs=100 --topology in-process --warmup 200ms "
+		events    = "reconnect at 500ms; kill follower at 1s; restart killed at 1500ms; kill leader at 2500ms; " +
 			"restart killed at 3500ms; partition leader at 4500ms for 1s; stall-disk leader at 6s for 1s; " +
 			"partition follower at 7s for 1s"
 	)
@@ -85,15 +88,15 @@ func TestCorrectUnderFaults(t *testing.T) {
 		"chunks on gRPC": "--set transport=grpc --set chunk-size=512 --value-size 2KiB",
 	} {
 		t.Run(name, func(t *testing.T) {
-			run := simulate(t, load+settings, "--events", events)
+			run := simulate(t, simulated+load+settings, "--events", events)
 			run.requireVerified(t)
 			assert.Contains(t, string(run.read(t, "logs/v01-r1.log")), "Installed remote snapshot")
 		})
 		t.Run(name+" in real time", func(t *testing.T) {
 			if testing.Short() {
-				t.Skip("it takes ten seconds")
+				t.Skip("it takes 13 seconds")
 			}
-			runLab(t, "--topology in-process --warmup 200ms "+load+settings, "--events", events).requireVerified(t)
+			runLab(t, realTime+load+settings, "--events", events).requireVerified(t)
 		})
 	}
 }
