@@ -64,11 +64,8 @@ func TestLegendDescribesOtherStores(t *testing.T) {
 	assert.Regexp(t, `target=etcd</dt><dd>etcd as it ships`, reporttest.RenderHTML(t, r))
 }
 
-func TestDowntimeBesideOtherStoresNamesTheFailureDetector(t *testing.T) {
-	b := runtest.NewBuilder(1, results.ExperimentInfo{
-		Axes: []string{"target"}, Metric: results.MetricDowntime, Repetitions: 4, DurationS: 2,
-	})
-	b.AddMeasured(500, 4e5, "target=raftkv").Config["failure-detector"] = "connection"
+// concludeFailover adds a hosted store to the variants, and returns the conclusion if a killed leader costs each 1 s.
+func concludeFailover(b *runtest.Builder) string {
 	b.AddMeasured(500, 4e5, "target=ours").Hosted = true
 	for _, v := range b.Run.Variants {
 		v.Config["events"] = "kill leader at 1s"
@@ -77,8 +74,15 @@ func TestDowntimeBesideOtherStoresNamesTheFailureDetector(t *testing.T) {
 	for i := range b.Run.Trials {
 		b.Run.Trials[i].DowntimeNs = 1e9
 	}
-	r := reporttest.NewReport(runtest.Plan(b.Run, design.Question{IsDescriptive: true}))
-	assert.Contains(t, r.Conclusions()[0].Text, "1 s with raftkv (failure-detector=connection) and 1 s with ours.")
+	return reporttest.NewReport(runtest.Plan(b.Run, design.Question{IsDescriptive: true})).Conclusions()[0].Text
+}
+
+func TestDowntimeBesideOtherStoresNamesTheFailureDetector(t *testing.T) {
+	b := runtest.NewBuilder(1, results.ExperimentInfo{
+		Axes: []string{"target"}, Metric: results.MetricDowntime, Repetitions: 4, DurationS: 2,
+	})
+	b.AddMeasured(500, 4e5, "target=raftkv").Config["failure-detector"] = "connection"
+	assert.Contains(t, concludeFailover(b), "1 s with raftkv (failure-detector=connection) and 1 s with ours.")
 }
 
 func TestDowntimeNamesAVariedFailureDetectorOnce(t *testing.T) {
@@ -87,14 +91,5 @@ func TestDowntimeNamesAVariedFailureDetectorOnce(t *testing.T) {
 	})
 	b.AddMeasured(500, 4e5, "target=raftkv", "failure-detector=connection")
 	b.AddMeasured(500, 4e5, "target=raftkv", "failure-detector=timeout")
-	b.AddMeasured(500, 4e5, "target=ours").Hosted = true
-	for _, v := range b.Run.Variants {
-		v.Config["events"] = "kill leader at 1s"
-	}
-	b.AddTrials()
-	for i := range b.Run.Trials {
-		b.Run.Trials[i].DowntimeNs = 1e9
-	}
-	r := reporttest.NewReport(runtest.Plan(b.Run, design.Question{IsDescriptive: true}))
-	assert.Contains(t, r.Conclusions()[0].Text, "1 s with raftkv failure-detector=connection, 1 s with timeout")
+	assert.Contains(t, concludeFailover(b), "1 s with raftkv failure-detector=connection, 1 s with timeout")
 }
