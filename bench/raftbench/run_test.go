@@ -264,7 +264,8 @@ fixed: {%s, keys: 10}
 measure: {warmup: 0s, duration: 50ms, repetitions: 1, profile-duration: 0s}
 `
 	failing := experimentFile(t, fmt.Sprintf(source, "target: broken"))
-	working := experimentFile(t, fmt.Sprintf(source, "topology: in-process"))
+	// In real time, a busy machine may complete too few operations in so short a trial.
+	working := experimentFile(t, fmt.Sprintf(source, "topology: simulated, cores: 0, link-delay: 1ms, clients: 1"))
 	code, _, stderr := raftbench(t.Context(), "run", "--seed", "7", failing, working)
 	assert.Equal(t, exitFailed, code, stderr)
 
@@ -293,8 +294,8 @@ func TestRunWithClosedOutput(t *testing.T) {
 	testutil.SkipIfShort(t)
 	file := experimentFile(t, `
 name: x
-fixed: {topology: in-process, keys: 50}
-measure: {warmup: 20ms, duration: 100ms, repetitions: 1}
+fixed: {topology: in-process, keys: 50, clients: 1}
+measure: {warmup: 20ms, duration: 500ms, repetitions: 1}
 `)
 	reader, writer, err := os.Pipe()
 	require.NoError(t, err)
