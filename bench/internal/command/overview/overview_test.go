@@ -362,7 +362,7 @@ func TestPage(t *testing.T) {
 		"p50 latency", ">Summary<", ">keep greedy", ">keep 4MiB<", ">keep 1MiB<",
 		`id="throughput"`, "topology=in-process<", "Latency histogram", "Where a write's time goes",
 		`href="throughput/report.html"`,
-		`id="batching"`, "all waiting puts", ">adaptive<",
+		`id="batching"`, "each put alone", ">adaptive<",
 		`id="append-size"`, "simulated", "Small appends share", ">256 (pipelined), 305 B (1 entry)<", "<figure",
 		`id="chunking"`, "stalls on appends above 64KiB",
 		`id="message-limit"`, "waits a round trip",

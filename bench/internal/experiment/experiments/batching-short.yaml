@@ -19,7 +19,7 @@ group-by: [clients]
 columns: [leader-cpu]
 reasons:
   - avoid: {batching: none}
-    because: With greedy, the leader proposes all waiting puts together, so they share its CPU time.
+    because: Without batching, the leader proposes each put alone, so the puts cannot share its CPU time.
   - avoid: {batching: linger, clients: 2}
     because: With linger, the leader waits for further puts, which so few clients cannot send.
 assumes: [op, workload, rate, think-time, batching]
