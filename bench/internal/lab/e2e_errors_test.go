@@ -19,12 +19,13 @@ import (
 
 // A permanent error stops the run immediately, in any phase, with the store's message.
 func TestPermanentErrorEndsTheRun(t *testing.T) {
+	const bulkData = "keys: 100, value-size: 4KiB" // with smaller values, a preload has more clients than the load
 	for name, c := range map[string]struct {
 		source   string
 		accepted int
 	}{
 		"first response":          {"fixed: {target: mystore, topology: multi-process, op: put}", 0},
-		"preload":                 {"fixed: {target: mystore, topology: multi-process, op: get, keys: 100}", 10},
+		"preload":                 {"fixed: {target: mystore, topology: multi-process, op: get, " + bulkData + "}", 10},
 		"slice":                   {"fixed: {target: mystore, topology: multi-process, op: put}", 50},
 		"window at endpoints":     {"fixed: {" + atEndpoints + ", op: put}", 50},
 		"first put at endpoints":  {"fixed: {" + atEndpoints + ", op: put}", 0},
