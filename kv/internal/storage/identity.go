@@ -110,16 +110,21 @@ func (id identity) save(fsys FS, dir string) error {
 	}
 	_, err = file.WriteAt(append(data, '\n'), 0)
 	if err == nil {
-		err = file.Sync()
+		if err = file.Sync(); err != nil {
+			err = &syncError{path: tempPath, err: err}
+		}
 	}
-	if err := errors.Join(err, file.Close()); err != nil {
-		return fmt.Errorf("%s: %w", tempPath, err)
+	if err = errors.Join(err, file.Close()); err == nil {
+		err = fsys.Rename(tempPath, path)
 	}
-
-	if err := fsys.Rename(tempPath, path); err != nil {
+	if err != nil {
+		_ = fsys.Remove(tempPath) // so that another attempt can create it
 		return err
 	}
-	return fsys.SyncDir(dir)
+	if err := fsys.SyncDir(dir); err != nil {
+		return &syncError{path: dir, err: err}
+	}
+	return nil
 }
 
 // Incarnation returns the random, nonzero number that was chosen when the directory was created.
@@ -143,7 +148,8 @@ func (d *Disk) ClusterID() uint64 {
 }
 
 // SetClusterID durably records the cluster that the directory belongs to. It fails if a different
-// ID has already been recorded. An I/O error is fatal. It is safe for concurrent use.
+// ID has already been recorded. Like [Disk.Write], it waits while the disk is full, and any other I/O
+// error is fatal. It is safe for concurrent use.
 func (d *Disk) SetClusterID(clusterID uint64) error {
 	d.writeMu.Lock()
 	defer d.writeMu.Unlock()
@@ -161,9 +167,14 @@ func (d *Disk) SetClusterID(clusterID uint64) error {
 		return fmt.Errorf("%s belongs to cluster %d, not %d; choose another directory", d.opts.Dir, id.Cluster, clusterID)
 	}
 	id.Cluster = clusterID
-	if err := id.save(d.opts.FS, d.opts.Dir); err != nil {
+	err := id.save(d.opts.FS, d.opts.Dir)
+	for err != nil && d.waitForSpace(err) {
+		err = id.save(d.opts.FS, d.opts.Dir)
+	}
+	if err != nil {
 		return d.fail(fmt.Errorf("save cluster ID: %w", err))
 	}
+	d.stalled.Store(false)
 
 	d.mu.Lock()
 	d.identity.Cluster = clusterID

@@ -534,9 +534,10 @@ func failAt(seed uint64, at int, fault error) (done bool, err error) {
 		return true, err
 	}
 	if err == nil {
-		// Two failures are not reported: an obsolete snapshot may stay, and the WAL waits for space.
+		// Two failures are not reported: an obsolete snapshot may stay, and the WAL and the cluster ID wait for space.
+		waits := strings.Contains(failed.Name, segmentPrefix) || strings.HasSuffix(failed.Name, "IDENTITY.tmp")
 		if failed.Kind == "remove" && strings.Contains(failed.Name, "snapshot-") ||
-			errors.Is(fault, syscall.ENOSPC) && strings.Contains(failed.Name, segmentPrefix) {
+			errors.Is(fault, syscall.ENOSPC) && waits {
 			return false, s.check(s.fs.Crash(0, nil))
 		}
 		return false, fmt.Errorf("%v failed, but no error was returned", failed)

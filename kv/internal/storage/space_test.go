@@ -83,6 +83,26 @@ func TestWALWaitsForSpace(t *testing.T) {
 	}
 }
 
+// A node may receive its first entries while its disk is full.
+func TestClusterIDWaitsForSpace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newTestDir(t)
+		d := open(t, f.opts)
+		f.fs.SetCapacity(1)
+		saved := make(chan error, 1)
+		go func() { saved <- d.SetClusterID(7) }()
+		time.Sleep(10 * time.Second)
+		require.Empty(t, saved)
+		assert.True(t, d.Stalled())
+
+		f.fs.SetCapacity(0)
+		require.NoError(t, <-saved)
+		assert.False(t, d.Stalled())
+		require.NoError(t, d.Close())
+		assert.EqualValues(t, 7, open(t, f.opts).ClusterID())
+	})
+}
+
 // A quota stops the WAL although the file system has free space.
 func TestWALWaitsForQuota(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
