@@ -14,7 +14,8 @@ import (
 	"raftlab/internal/testutil"
 )
 
-// randomRun returns the flags and the events of a short simulation of one of the libraries.
+// randomRun returns the flags and the events of a short simulation of one of the libraries. Its load outlasts
+// several elections after the last fault, since a node that still needs snapshots at the end fails a run.
 func randomRun(seed uint64) (flags, events string) {
 	random := rand.New(rand.NewPCG(seed, 0))
 	oneOf := func(choices ...string) string { return choices[random.IntN(len(choices))] }
@@ -24,7 +25,7 @@ func randomRun(seed uint64) (flags, events string) {
 		"--target etcd-raft --set AsyncStorageWrites="+oneOf("false", "true")+
 			oneOf("", " --set inflight-read-rounds=1", " --set snapshot-count=50 --set snapshot-catchup-entries=20"))
 	flags = strings.Join([]string{
-		fmt.Sprintf("--topology simulated --storage wal --op mixed --verify -d 4s --warmup 200ms --seed %d", seed),
+		fmt.Sprintf("--topology simulated --storage wal --op mixed --verify -d 8s --warmup 200ms --seed %d", seed),
 		library,
 		oneOf("--cores 0", "--cores 0", "--cores 4"),
 		oneOf("--nodes 3", "--nodes 3", "--nodes 5"),
