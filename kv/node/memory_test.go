@@ -73,7 +73,9 @@ func TestMemoryPressure(t *testing.T) {
 	for _, m := range members {
 		testutil.Eventually(t, "each node to release its log and then to report that it is full", func() bool {
 			st := m.fetchStatus(ctx, t)
-			return st.GetWriteRejection() != "" && st.GetLogFirstIndex() > st.GetLogLastIndex()
+			// Before that, the leader may already report that its follower is full.
+			isFull := strings.HasPrefix(st.GetWriteRejection(), "memory is full")
+			return isFull && st.GetLogFirstIndex() > st.GetLogLastIndex()
 		})
 	}
 	assert.Contains(t, leader.fetchStatus(ctx, t).GetWriteRejection(), "delete keys or raise memory-limit")
