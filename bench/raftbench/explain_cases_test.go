@@ -21,7 +21,7 @@ func TestExplainNamesTheKnownRemedy(t *testing.T) {
 		checksLawByDefault bool
 	}{
 		"full appends": {
-			flags: "--preset hashicorp-raft --disk-delay 10ms -c 600 --keys 10 -d 200ms --warmup 100ms",
+			flags: "--preset hashicorp-raft --disk-delay 10ms -c 600 --keys 10 -d 500ms --warmup 100ms",
 			want:  `Raise MaxAppendEntries from 64 to 256\.`,
 		},
 		"gets over a long link": {
