@@ -12,7 +12,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/raftbench"
-	"raftlab/internal/testutil"
 )
 
 func TestMain(m *testing.M) {
@@ -81,12 +80,15 @@ func TestCorrectUnderFaults(t *testing.T) {
 			"restart killed at 3500ms; partition leader at 4500ms for 1s; stall-disk leader at 6s for 1s; " +
 			"partition follower at 7s for 1s"
 	)
-	for name, settings := range testutil.OnlyIfShort(t, map[string]string{
+	for name, settings := range map[string]string{
 		"defaults": "",
 		"async":    "--set AsyncStorageWrites=true",
 		"etcd":     "--set PreVote=true --set CheckQuorum=true --set inflight-read-rounds=1",
-	}, "defaults") {
+	} {
 		t.Run(name, func(t *testing.T) {
+			if testing.Short() && settings != "" {
+				t.Skip("it takes several seconds")
+			}
 			run := simulate(t, load+"--rate 200 "+settings, "--events", events)
 			run.requireVerified(t)
 			assert.Contains(t, string(run.read(t, "logs/v01-r1.log")), "restored snapshot")

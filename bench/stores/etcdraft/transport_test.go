@@ -5,8 +5,6 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-
-	"raftlab/internal/testutil"
 )
 
 func TestMessageSizeLimit(t *testing.T) {
@@ -14,7 +12,7 @@ func TestMessageSizeLimit(t *testing.T) {
 		manyPuts  = "--keys 10 --disk-delay 1ms -c 512 -d 50ms --max-message-size 32KiB "
 		largePuts = "--keys 1 --disk-delay 20ms -c 1 -d 50ms --value-size 4MiB "
 	)
-	for settings, stall := range testutil.OnlyIfShort(t, map[string]string{
+	for settings, stall := range map[string]string{
 		manyPuts + "--set MaxSizePerMsg=16KiB":    "",
 		manyPuts + "--set MaxSizePerMsg=32KiB":    `set MaxSizePerMsg=16KiB.*larger than max \(3\d+ vs. 32768\)`,
 		manyPuts + "--chunking raft":              "",
@@ -22,8 +20,11 @@ func TestMessageSizeLimit(t *testing.T) {
 		largePuts:                                 `=4MiB; raise that limit.*larger than max \(\d+ vs. 4194304\)`,
 		largePuts + "--chunking fragment":         "",
 		largePuts + "--set grpc.MaxRecvMsgSize=0": "",
-	}, manyPuts+"--set MaxSizePerMsg=32KiB", largePuts+"--chunking fragment") {
+	} {
 		t.Run(settings, func(t *testing.T) {
+			if testing.Short() && settings != largePuts && settings != largePuts+"--chunking fragment" {
+				t.Skip("together they take several seconds")
+			}
 			run := simulate(t, settings)
 			if stall == "" {
 				assert.Positive(t, run.metric(t, "ops/s"))

@@ -12,7 +12,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/raftbench"
-	"raftlab/internal/testutil"
 )
 
 func TestMain(m *testing.M) {
@@ -109,7 +108,7 @@ func TestManyGetsBesidePuts(t *testing.T) {
 
 func TestMaxMessageSize(t *testing.T) {
 	const load = "--disk-delay 1ms --link-delay 1ms -c 16 --keys 2 --value-size 100KiB -d 100ms --set transport=grpc "
-	for name, c := range testutil.OnlyIfShort(t, map[string]struct {
+	for name, c := range map[string]struct {
 		settings string
 		stalls   bool
 	}{
@@ -117,7 +116,7 @@ func TestMaxMessageSize(t *testing.T) {
 		"the value is too large": {settings: "--max-message-size 64KiB", stalls: true},
 		"the chunks fit":         {settings: "--max-message-size 64KiB --chunk-size 8KiB --set MaxAppendEntries=7"},
 		"too many chunks":        {settings: "--max-message-size 64KiB --chunk-size 8KiB", stalls: true},
-	}, "the chunks fit", "too many chunks") {
+	} {
 		t.Run(name, func(t *testing.T) {
 			run := simulate(t, load+c.settings)
 			if c.stalls {
