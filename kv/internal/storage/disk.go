@@ -40,8 +40,9 @@ type Disk struct {
 	device   *device
 	walFS    FS // opts.FS without opts.WrapWait
 	dirLock  io.Closer
-	identity identity // mu guards its cluster ID and lease promise
+	identity identity // mu guards its cluster ID, lease promise and join
 	log      *Memory
+	isNew    bool // Open has initialized the directory
 
 	waitCtx     context.Context // canceled when calls must no longer wait for free space or for faults
 	cancelWaits context.CancelFunc
@@ -111,6 +112,9 @@ func lockDir(fsys FS, dir string) (io.Closer, error) {
 	}
 	return lock, nil
 }
+
+// IsNew reports whether Open has created the directory, or found it empty or abandoned.
+func (d *Disk) IsNew() bool { return d.isNew }
 
 // Log returns the log, hard state and configuration that Open recovered. The log starts after the
 // latest snapshot. The caller owns it; the Disk neither reads nor updates it after Open.

@@ -26,7 +26,7 @@
 // # Data directory
 //
 //	LOCK                           locked with flock while the directory is open
-//	IDENTITY                       format version, node ID, cluster ID and incarnation, as JSON
+//	IDENTITY                       format version, node ID, cluster ID, incarnation and a hash of join, as JSON
 //	journal-0000000001, ...        WAL segments, numbered consecutively
 //	snapshot-00000000000000000123  the latest snapshot, named after its Raft index
 //	*.tmp                          incomplete files and spare segments, removed by Open

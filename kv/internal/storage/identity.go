@@ -27,7 +27,14 @@ type identity struct {
 	// files may lack the field.
 	LeasePromise       time.Duration `json:"lease_promise_nanos,omitempty"`
 	LeasePromiseCRC32C uint32        `json:"lease_promise_crc32c,omitempty"`
+
+	// Join is the result of hashJoin, or 0 in a stored file that lacks the field.
+	Join       uint32 `json:"join,omitempty"`
+	JoinCRC32C uint32 `json:"join_crc32c,omitempty"`
 }
+
+// hashJoin returns a nonzero hash of Options.Join, which may be larger than an identity file.
+func hashJoin(join string) uint32 { return crc32.Checksum([]byte(join), castagnoli) | 1 }
 
 func (id identity) checksum() uint32 {
 	var b []byte
@@ -37,11 +44,20 @@ func (id identity) checksum() uint32 {
 	return crc32.Checksum(b, castagnoli)
 }
 
-func (id identity) leasePromiseChecksum() uint32 {
-	if id.LeasePromise == 0 {
+// optionalChecksum returns the checksum of a field that stored files may lack.
+func optionalChecksum(field uint64) uint32 {
+	if field == 0 {
 		return 0
 	}
-	return crc32.Checksum(binary.LittleEndian.AppendUint64(nil, uint64(id.LeasePromise)), castagnoli)
+	return crc32.Checksum(binary.LittleEndian.AppendUint64(nil, field), castagnoli)
+}
+
+// withChecksums returns id with the checksums that match its fields.
+func (id identity) withChecksums() identity {
+	id.CRC32C = id.checksum()
+	id.LeasePromiseCRC32C = optionalChecksum(uint64(id.LeasePromise))
+	id.JoinCRC32C = optionalChecksum(uint64(id.Join))
+	return id
 }
 
 // ReadNodeID returns the ID of the node that owns a data directory, without locking it. It returns
@@ -83,7 +99,7 @@ func loadIdentity(fsys FS, dir string) (identity, error) {
 	case id.Format > FormatVersion:
 		return id, fmt.Errorf("%s has format version %d, but this build supports only version %d; use a newer build",
 			path, id.Format, FormatVersion)
-	case id.CRC32C != id.checksum() || id.LeasePromiseCRC32C != id.leasePromiseChecksum():
+	case id != id.withChecksums():
 		return id, corruptf(path, "checksum mismatch")
 	case id.Format != FormatVersion:
 		return id, fmt.Errorf("%s has format version %d, but this build supports only version %d; "+
@@ -95,9 +111,7 @@ func loadIdentity(fsys FS, dir string) (identity, error) {
 
 // save replaces the identity file atomically and durably.
 func (id identity) save(fsys FS, dir string) error {
-	id.CRC32C = id.checksum()
-	id.LeasePromiseCRC32C = id.leasePromiseChecksum()
-	data, err := json.Marshal(id)
+	data, err := json.Marshal(id.withChecksums())
 	if err != nil {
 		return err
 	}
@@ -194,6 +208,26 @@ func (d *Disk) LeasePromise() time.Duration {
 // SetLeasePromise durably records a new lease promise. An I/O error is not fatal: the directory
 // then holds either the old promise or the new one. It is safe for concurrent use.
 func (d *Disk) SetLeasePromise(promise time.Duration) error {
+	return d.updateIdentity(func(id *identity) { id.LeasePromise = promise })
+}
+
+// JoinChanged reports whether the directory has recorded a list other than [Options.Join]. It is false if
+// the directory has recorded none. It is safe for concurrent use.
+func (d *Disk) JoinChanged() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.identity.Join != 0 && d.identity.Join != hashJoin(d.opts.Join)
+}
+
+// SaveJoin durably records [Options.Join]. It handles errors as [Disk.SetLeasePromise] does, and is safe
+// for concurrent use.
+func (d *Disk) SaveJoin() error {
+	return d.updateIdentity(func(id *identity) { id.Join = hashJoin(d.opts.Join) })
+}
+
+// updateIdentity applies change to the identity file, and then to d.identity. It writes nothing if the
+// identity stays the same.
+func (d *Disk) updateIdentity(change func(*identity)) error {
 	d.writeMu.Lock()
 	defer d.writeMu.Unlock()
 	if err := d.fatalError(); err != nil {
@@ -201,13 +235,16 @@ func (d *Disk) SetLeasePromise(promise time.Duration) error {
 	}
 
 	id := d.identity
-	id.LeasePromise = promise
+	change(&id)
+	if id == d.identity {
+		return nil
+	}
 	if err := id.save(d.opts.FS, d.opts.Dir); err != nil {
 		return wrapNoSpace(err)
 	}
 
 	d.mu.Lock()
-	d.identity.LeasePromise = promise
+	change(&d.identity)
 	d.mu.Unlock()
 	return nil
 }

@@ -52,6 +52,9 @@ type Options struct {
 	StateSize func() (applied, unapplied int64)
 	// Node is the ID of the node that owns the directory. It must not be 0.
 	Node uint64
+	// Join lists the addresses through which the node finds its cluster. Open records it in a directory that
+	// belongs to no cluster yet; see [Disk.JoinChanged].
+	Join string
 	// Load restores the state machine from a snapshot and returns the snapshot's metadata. Open calls
 	// it with the latest snapshot, if there is one, and reports an error from it as ErrCorrupt.
 	Load func(data io.Reader) (*raftpb.SnapshotMetadata, error)

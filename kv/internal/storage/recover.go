@@ -45,7 +45,13 @@ func (d *Disk) recover() error {
 	if d.wal.commit > d.log.lastIndex() {
 		return corruptf(d.opts.Dir, "the log ends at index %d, but the commit index is %d", d.log.lastIndex(), d.wal.commit)
 	}
-	return d.repair(contents, r.tail, catchUp)
+	if err := d.repair(contents, r.tail, catchUp); err != nil {
+		return err
+	}
+	if d.identity.Cluster == 0 {
+		return d.SaveJoin()
+	}
+	return nil
 }
 
 func (d *Disk) newWAL() *wal {
@@ -62,7 +68,8 @@ func (d *Disk) newWAL() *wal {
 // initialize sets up a new or abandoned directory. It creates the WAL first and the identity file
 // last, so that a crash in between leaves a directory that still counts as new.
 func (d *Disk) initialize(contents dirContents) error {
-	d.identity = identity{Format: FormatVersion, Node: d.opts.Node}
+	d.identity = identity{Format: FormatVersion, Node: d.opts.Node, Join: hashJoin(d.opts.Join)}
+	d.isNew = true
 	for d.identity.Incarnation == 0 {
 		var b [8]byte
 		_, _ = rand.Read(b[:]) // never fails
