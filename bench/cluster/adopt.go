@@ -14,13 +14,9 @@ import (
 // restarted nor added. Only processes that this package has started can be killed and paused, and
 // Close kills only those.
 func Adopt(endpoints []string, processes []*Process, findLeader func(ctx context.Context) (int, error)) *Cluster {
-	c := &Cluster{
-		cfg:               Config{Topology: MultiProcess, Endpoints: endpoints},
-		isAdopted:         true,
-		findAdoptedLeader: findLeader,
-		adding:            make(chan struct{}, 1),
-		joining:           make(chan struct{}, 1),
-	}
+	c := newCluster(Config{Topology: MultiProcess, Endpoints: endpoints})
+	c.isAdopted = true
+	c.findAdoptedLeader = findLeader
 	for i := range cmp.Or(len(processes), len(endpoints)) {
 		n := &Node{ID: uint64(i) + 1}
 		if i < len(endpoints) {

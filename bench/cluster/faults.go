@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"syscall"
 
 	"raftlab/internal/subprocess"
@@ -16,6 +14,7 @@ import (
 // SetFaults replaces the faults on the links from n to the given peers. If peers is empty, the
 // faults apply to all links from n, including those to nodes that join later. The zero Faults heals
 // the links. Faults also affect the requests that n forwards, and its responses to forwarded requests.
+// They outlast a restart of either end, and can be set while n is down.
 //
 // SetFaults fails if the faults are invalid or a peer is unknown. The error wraps [ErrUnsupported]
 // unless the node runs in this process or has a debug port.
@@ -25,15 +24,26 @@ func (c *Cluster) SetFaults(ctx context.Context, n *Node, peers []uint64, faults
 			return fmt.Errorf("set faults on node %d: node %d is not one of its peers", n.ID, id)
 		}
 	}
-	if err := c.runnerOf(n).setFaults(ctx, peers, faults); err != nil {
+	err := faults.Validate()
+	if err == nil {
+		apply := func(r runner) error { return r.setFaults(ctx, peers, faults) }
+		err = c.inject(n, apply, func(injected *injectedFaults) {
+			if len(peers) == 0 {
+				injected.links = linkFaults{laterNode: faults}
+			}
+			for _, id := range peers {
+				injected.links[id] = faults
+			}
+		})
+	}
+	if err != nil {
 		return fmt.Errorf("set faults on node %d: %w", n.ID, err)
 	}
 	return nil
 }
 
 // SetFaultsAround replaces the faults on all links from and to n, for example to partition it from
-// the rest of the cluster. It skips nodes that have exited. It returns the errors of
-// [Cluster.SetFaults] for all nodes that fail.
+// the rest of the cluster. It returns the errors of [Cluster.SetFaults] for all nodes that fail.
 func (c *Cluster) SetFaultsAround(ctx context.Context, n *Node, faults transport.Faults) error {
 	return c.ChangeLinksAround(ctx, n, func(f *transport.Faults) { *f = faults })
 }
@@ -53,9 +63,11 @@ func (c *Cluster) ChangeLinksAround(ctx context.Context, n *Node, change func(*t
 		return faults
 	}
 	var errs []error
-	for _, from := range c.Nodes() {
+	for _, from := range c.AllNodes() {
 		if from.ID == n.ID {
-			errs = append(errs, c.setLinksFrom(ctx, from, faultsTo))
+			errs = append(errs, c.setLinksFrom(n.ID, faultsTo, func(peers []uint64, faults transport.Faults) error {
+				return c.SetFaults(ctx, from, peers, faults)
+			}))
 		} else {
 			errs = append(errs, c.SetFaults(ctx, from, []uint64{n.ID}, faultsTo(from.ID)))
 		}
@@ -70,7 +82,7 @@ func (c *Cluster) ChangeLinksBetween(ctx context.Context, a, b *Node, change fun
 	faults := c.cfg.LinkConfig(a.ID, b.ID).Faults()
 	change(&faults)
 	var errs []error
-	for _, from := range c.Nodes() {
+	for _, from := range c.AllNodes() {
 		switch from.ID {
 		case a.ID:
 			errs = append(errs, c.SetFaults(ctx, from, []uint64{b.ID}, faults))
@@ -81,33 +93,32 @@ func (c *Cluster) ChangeLinksBetween(ctx context.Context, a, b *Node, change fun
 	return errors.Join(errs...)
 }
 
-// setUpLinks applies the link-* settings of cfg.PerNode to the links from a node that has just started.
-func (c *Cluster) setUpLinks(ctx context.Context, cfg *Config, n *Node) error {
-	if !slices.ContainsFunc(slices.Collect(maps.Keys(cfg.PerNode)), isLinkSetting) {
-		return nil
-	}
-	return c.setLinksFrom(ctx, n, func(peer uint64) transport.Faults { return cfg.LinkConfig(n.ID, peer).Faults() })
-}
-
-// setLinksFrom replaces the faults on all links from n, including those to nodes that join later.
-func (c *Cluster) setLinksFrom(ctx context.Context, n *Node, faultsTo func(peer uint64) transport.Faults) error {
+// setLinksFrom calls set to replace the faults on all links from a node, including those to nodes that join later.
+func (c *Cluster) setLinksFrom(
+	id uint64, faultsTo func(peer uint64) transport.Faults, set func(peers []uint64, faults transport.Faults) error,
+) error {
 	usual := faultsTo(laterNode)
-	err := c.SetFaults(ctx, n, nil, usual)
-	for _, peer := range c.cfg.ids() {
-		if faults := faultsTo(peer); err == nil && peer != n.ID && faults != usual {
-			err = c.SetFaults(ctx, n, []uint64{peer}, faults)
+	err := set(nil, usual)
+	for _, peer := range c.AllNodes() {
+		if faults := faultsTo(peer.ID); err == nil && peer.ID != id && faults != usual {
+			err = set([]uint64{peer.ID}, faults)
 		}
 	}
 	return err
 }
 
 // SetDiskFaults replaces the faults of n's disk, which stall it or make it slower than its disk-delay
-// setting does. The zero DiskFaults ends them, and so does a restart.
+// setting does. The zero DiskFaults ends them. They outlast a restart, and can be set while n is down.
 //
 // SetDiskFaults fails if the faults are invalid or the node has no WAL. The error wraps
 // [ErrUnsupported] unless the node runs in this process or has a debug port.
 func (c *Cluster) SetDiskFaults(ctx context.Context, n *Node, faults node.DiskFaults) error {
-	if err := c.runnerOf(n).setDiskFaults(ctx, faults); err != nil {
+	err := faults.Validate()
+	if err == nil {
+		apply := func(r runner) error { return r.setDiskFaults(ctx, faults) }
+		err = c.inject(n, apply, func(injected *injectedFaults) { injected.disk = faults })
+	}
+	if err != nil {
 		return fmt.Errorf("set disk faults on node %d: %w", n.ID, err)
 	}
 	return nil

@@ -56,6 +56,7 @@ func TestKillDropsTheQueueOfTheWAL(t *testing.T) {
 				assert.NoError(t, c.Node(1).Local().Err())
 				puts.Wait()
 
+				require.NoError(t, c.SetDiskFaults(t.Context(), c.Node(1), node.DiskFaults{}))
 				_, err := c.Restart(t.Context(), 1)
 				require.NoError(t, err)
 				for key, want := range map[string]bool{"written": true, "queued": false} {

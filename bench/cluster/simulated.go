@@ -21,7 +21,7 @@ const (
 
 // startSimulatedNode starts a node on a host of its own. The host's name is an IP address, because
 // clients and nodes would ask the real DNS about any other.
-func (c *Cluster) startSimulatedNode(cfg node.Config) (*Node, error) {
+func (c *Cluster) startSimulatedNode(cfg node.Config, prepare func(runner) error) (*Node, error) {
 	network := c.network
 	cores := c.cfg.CoresOf(cfg.ID)
 	cpu := c.cfg.Meter.NewCPU(cores)
@@ -49,7 +49,7 @@ func (c *Cluster) startSimulatedNode(cfg node.Config) (*Node, error) {
 	}
 
 	disconnect := func() { network.Disconnect(host, false) }
-	n, err := c.startLocalNode(opts, disconnect)
+	n, err := c.startLocalNode(opts, disconnect, prepare)
 	if err != nil {
 		disconnect()
 		return nil, err

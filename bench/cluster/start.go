@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"syscall"
@@ -17,6 +18,10 @@ const maxStartAttempts = 5
 
 // Restart restarts a node that has exited, with the same addresses and data directory, and returns
 // the new Node. It does not wait for the node to catch up. The context bounds only the startup.
+//
+// The faults of the node's links and disk remain, including those that were set while it was down. A child
+// process is given them right after it has opened its ports, and any other node has those of its links from
+// its first message on.
 //
 // Restart fails without storage=wal, with [Config.NoRestarts], and if the node is still running or cannot
 // start. It returns [ErrUnsupported] for an unknown ID, for an adopted cluster, and in the [Kubernetes] and
@@ -45,41 +50,61 @@ func (c *Cluster) RestartWith(ctx context.Context, id uint64, cfg node.Config) (
 	if err := previous.runner.awaitStop(ctx); err != nil {
 		return nil, err
 	}
-	n, err := c.startLateNode(ctx, id, previous, cfg)
+	runConfig := c.cfg
+	runConfig.Node = cfg
+	var links linkFaults
+	_ = c.withInjectedFaults(id, func(injected *injectedFaults) error {
+		links = maps.Clone(injected.links)
+		return nil
+	})
+	n, err := c.startLateNode(ctx, id, previous, &runConfig, links)
 	if err != nil {
 		return nil, err
 	}
 
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.nodes[c.indexLocked(id)] = n
-	return n, nil
-}
-
-// startLateNode is startNode for a cluster that has already formed. It applies Config.PerNode on top
-// of shared.
-func (c *Cluster) startLateNode(ctx context.Context, id uint64, previous *Node, shared node.Config) (*Node, error) {
-	switch {
-	case c.isAdopted:
-		return nil, ErrUnsupported
-	case c.cfg.StartHosted != nil:
-		return c.startHosted(ctx, c.bootHost(id))
-	}
-	cfg := c.cfg
-	cfg.Node = shared
-	n, err := c.startNode(ctx, id, previous, cfg.NodeConfig(id))
+	err = c.withInjectedFaults(id, func(injected *injectedFaults) error {
+		var linkErr, diskErr error
+		if !maps.Equal(links, injected.links) { // they were changed during the start
+			linkErr = c.setUpLinks(ctx, &runConfig, id, n.runner, injected.links)
+		}
+		if injected.disk != (node.DiskFaults{}) { // only now, because a node cannot start on a stalled disk
+			diskErr = n.runner.setDiskFaults(ctx, injected.disk)
+		}
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.nodes[c.indexLocked(id)] = n
+		return errors.Join(linkErr, diskErr)
+	})
 	if err != nil {
-		return nil, err
-	}
-	if err := c.setUpLinks(ctx, &cfg, n); err != nil {
 		return nil, errors.Join(err, n.Kill())
 	}
 	return n, nil
 }
 
+// startLateNode is startNode for a cluster that has already formed. It also sets up the node's links.
+func (c *Cluster) startLateNode(
+	ctx context.Context, id uint64, previous *Node, cfg *Config, links linkFaults,
+) (*Node, error) {
+	prepare := func(r runner) error { return c.setUpLinks(ctx, cfg, id, r, links) }
+	switch {
+	case c.isAdopted:
+		return nil, ErrUnsupported
+	case c.cfg.StartHosted != nil:
+		h := c.bootHost(id)
+		if err := prepare(&hostedRunner{host: h}); err != nil {
+			h.Kill()
+			return nil, err
+		}
+		return c.startHosted(ctx, h)
+	}
+	return c.startNode(ctx, id, previous, cfg.NodeConfig(id), prepare)
+}
+
 // startNode starts a raftkv node on this host. If previous is not nil, the node reuses its
-// addresses.
-func (c *Cluster) startNode(ctx context.Context, id uint64, previous *Node, cfg node.Config) (*Node, error) {
+// addresses. It calls prepare as soon as the node can be given faults.
+func (c *Cluster) startNode(
+	ctx context.Context, id uint64, previous *Node, cfg node.Config, prepare func(runner) error,
+) (*Node, error) {
 	if c.cfg.Topology == External || c.cfg.Topology == Kubernetes {
 		return nil, ErrUnsupported
 	}
@@ -101,9 +126,9 @@ func (c *Cluster) startNode(ctx context.Context, id uint64, previous *Node, cfg 
 	var n *Node
 	var err error
 	if c.network != nil {
-		n, err = c.startSimulatedNode(cfg)
+		n, err = c.startSimulatedNode(cfg, prepare)
 	} else {
-		n, err = c.startOnLoopback(ctx, previous, cfg)
+		n, err = c.startOnLoopback(ctx, previous, cfg, prepare)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("node %d: %w", id, err)
@@ -112,7 +137,9 @@ func (c *Cluster) startNode(ctx context.Context, id uint64, previous *Node, cfg 
 }
 
 // startOnLoopback chooses the ports of a node, and starts it in this process or as a child.
-func (c *Cluster) startOnLoopback(ctx context.Context, previous *Node, cfg node.Config) (n *Node, err error) {
+func (c *Cluster) startOnLoopback(
+	ctx context.Context, previous *Node, cfg node.Config, prepare func(runner) error,
+) (n *Node, err error) {
 	for range maxStartAttempts {
 		switch {
 		case previous != nil:
@@ -126,9 +153,9 @@ func (c *Cluster) startOnLoopback(ctx context.Context, previous *Node, cfg node.
 			cfg.PeerAddr = FreeAddress()
 		}
 		if c.cfg.Topology == MultiProcess {
-			n, err = c.startChildNode(ctx, cfg)
+			n, err = c.startChildNode(ctx, cfg, prepare)
 		} else {
-			n, err = c.startLocalNode(node.Options{Config: cfg}, func() {})
+			n, err = c.startLocalNode(node.Options{Config: cfg}, func() {}, prepare)
 		}
 		if err == nil {
 			return n, nil
@@ -143,22 +170,26 @@ func (c *Cluster) startOnLoopback(ctx context.Context, previous *Node, cfg node.
 }
 
 // startLocalNode starts raftkv in this process. A kill begins with a call of disconnect.
-func (c *Cluster) startLocalNode(opts node.Options, disconnect func()) (*Node, error) {
+func (c *Cluster) startLocalNode(opts node.Options, disconnect func(), prepare func(runner) error) (*Node, error) {
 	local, err := node.New(opts)
 	if err != nil {
-		return nil, err
-	}
-	if err := local.Start(); err != nil {
 		return nil, err
 	}
 	n := &Node{
 		ID: local.ID(), Addr: local.Addr(), PeerAddr: local.PeerAddr(), HTTPAddr: local.HTTPAddr(), done: local.Done(),
 	}
 	n.runner = localRunner{remoteRunner: remoteRunner{cluster: c, node: n}, local: local, disconnect: disconnect}
+	if err := prepare(n.runner); err != nil {
+		local.Kill()
+		return nil, err
+	}
+	if err := local.Start(); err != nil {
+		return nil, err
+	}
 	return n, nil
 }
 
-func (c *Cluster) startChildNode(ctx context.Context, cfg node.Config) (*Node, error) {
+func (c *Cluster) startChildNode(ctx context.Context, cfg node.Config, prepare func(runner) error) (*Node, error) {
 	cfg.DebugAddr = "127.0.0.1:0"
 	flags := serveFlags(cfg, true, c.cfg.explicitFor(cfg.ID))
 	args := slices.Concat([]string{"serve", "--exit-with-stdin"}, flags, c.cfg.ServerArgs)
@@ -166,14 +197,18 @@ func (c *Cluster) startChildNode(ctx context.Context, cfg node.Config) (*Node, e
 	if err != nil {
 		return nil, err
 	}
-	return c.runAsChild(&Node{
+	n := c.runAsChild(&Node{
 		ID:        cfg.ID,
 		Addr:      child.ready.Addr,
 		PeerAddr:  child.ready.PeerAddr,
 		DebugAddr: child.ready.DebugAddr,
 		HTTPAddr:  child.ready.HTTPAddr,
 		PID:       child.PID,
-	}, child), nil
+	}, child)
+	if err := prepare(n.runner); err != nil {
+		return nil, errors.Join(err, n.Kill())
+	}
+	return n, nil
 }
 
 // ServerFlags returns the flags of raftkv serve for the storage, and for all other settings in cfg that

@@ -24,14 +24,22 @@ type DiskFaults struct {
 // maxDiskFaultDelay bounds DiskFaults.Delay. Anything longer amounts to a stall.
 const maxDiskFaultDelay = time.Minute
 
+// Validate returns an error if Delay is out of range.
+func (f DiskFaults) Validate() error {
+	if f.Delay < 0 || f.Delay > maxDiskFaultDelay {
+		return fmt.Errorf("delay %v must be between 0s and %v", f.Delay, maxDiskFaultDelay)
+	}
+	return nil
+}
+
 // SetDiskFaults replaces the emulated faults of the node's disk, also for the fsyncs that are
 // already waiting. It fails if the faults are invalid or the node has no WAL.
 func (n *Node) SetDiskFaults(faults DiskFaults) error {
-	switch {
-	case n.disk == nil:
+	if n.disk == nil {
 		return fmt.Errorf("disk faults require storage=wal: storage=%s writes nothing to disk", n.cfg.Storage)
-	case faults.Delay < 0 || faults.Delay > maxDiskFaultDelay:
-		return fmt.Errorf("delay %v must be between 0s and %v", faults.Delay, maxDiskFaultDelay)
+	}
+	if err := faults.Validate(); err != nil {
+		return err
 	}
 	n.disk.SetFaults(storage.Faults{Delay: faults.Delay, Stall: faults.Stall})
 	n.log.Info("set disk faults", "delay", faults.Delay, "stall", faults.Stall)

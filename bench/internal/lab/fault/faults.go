@@ -66,7 +66,10 @@ func (inj *Injector) applyFault(ctx context.Context, s *step) error {
 	switch s.Action.Resource() {
 	case eventscript.Process:
 		if s.Action.CrashesNode() {
-			return s.node.Kill()
+			if err := s.node.Kill(); err != nil {
+				return err
+			}
+			return inj.bed.Nodes.SetDiskFaults(ctx, s.node, node.DiskFaults{}) // see step.isInEffect
 		}
 		if s.Action.SuspendsProcess() {
 			return s.node.Pause()
