@@ -35,7 +35,16 @@ func (s service) Hello(ctx context.Context, req *transportv1.HelloRequest) (*tra
 	}
 	self := s.handler.Identity()
 	member := s.member(req.GetFrom())
+	caller := Peer{
+		ClusterID:   req.GetClusterId(),
+		ID:          req.GetFrom(),
+		Incarnation: req.GetFromIncarnation(),
+		Address:     req.GetFromAddress(),
+	}
 	fatal, err := checkHelloRequest(self, member, req)
+	if err != nil && caller.ClusterID != 0 && caller.ClusterID != self.ClusterID {
+		s.foreignCall.Store(&foreignCall{caller: caller, at: time.Now()})
+	}
 	if fatal {
 		s.handler.ReportRejected(err)
 	}
@@ -46,12 +55,6 @@ func (s service) Hello(ctx context.Context, req *transportv1.HelloRequest) (*tra
 		return nil, s.reject(req.GetFrom(), err)
 	}
 
-	caller := Peer{
-		ClusterID:   req.GetClusterId(),
-		ID:          req.GetFrom(),
-		Incarnation: req.GetFromIncarnation(),
-		Address:     req.GetFromAddress(),
-	}
 	if restarted := s.handshakes.add(caller, req.GetEpoch()); restarted {
 		s.reassembler.forget(caller.ID)
 	}
@@ -70,14 +73,30 @@ func (s service) Hello(ctx context.Context, req *transportv1.HelloRequest) (*tra
 	}, nil
 }
 
+// foreignCall is a handshake that was rejected, from a node in a cluster other than this node's.
+type foreignCall struct {
+	caller Peer
+	at     time.Time
+}
+
+// LastForeignCall returns the sender and the time of the latest handshake that this node has rejected from
+// a cluster that it does not belong to. Both are zero if there was none. Such a cluster expects one of its
+// members at this node's address, and each of its running nodes keeps calling; see [MaxRedialDelay].
+func (t *Transport) LastForeignCall() (caller Peer, at time.Time) {
+	if call := t.foreignCall.Load(); call != nil {
+		return call.caller, call.at
+	}
+	return Peer{}, time.Time{}
+}
+
 // checkHelloRequest returns an error if this node should reject a handshake. member is the caller's
 // entry in the membership, or the zero Peer. Non-members are accepted, because this node may have
 // to learn from one that it has been added to the cluster.
 //
 // fatal means that this node must stop: the caller's cluster knows it under another incarnation,
 // so it has restarted without its data. It could vote twice in one term, and its log is shorter
-// than the leader believes. This holds even if the node has since bootstrapped a cluster of its
-// own, unless that cluster has other members. In that case the caller merely has a stale address.
+// than the leader believes. This holds even if the node has a cluster of its own, as long as it
+// reports [Identity.SoleMember]. Otherwise the caller merely has a stale address.
 func checkHelloRequest(self Identity, member Peer, req *transportv1.HelloRequest) (fatal bool, err error) {
 	from := req.GetFrom()
 	selfLostData := req.GetToIncarnation() != 0 && req.GetToIncarnation() != self.Incarnation
@@ -136,7 +155,7 @@ func errWrongCluster(node Identity, expected uint64) error {
 func errDataLost(id uint64) error {
 	return status.Errorf(codes.FailedPrecondition,
 		"node %d restarted without its data: if its data directory still exists, start the node with "+
-			"--storage wal and --data-dir. Otherwise remove node %d and add it again under a new ID. "+
+			"that directory as --data-dir. Otherwise remove node %d and add it again under a new ID. "+
 			"If a majority lost its data, raftkv cluster status explains how to recover what remains",
 		id, id)
 }

@@ -23,6 +23,7 @@ type Transport struct {
 	reassembler *reassembler
 	inbound     inboundSnapshots
 	claim       clusterClaim
+	foreignCall atomic.Pointer[foreignCall] // the latest one, or nil
 
 	// peersMu guards the next three fields and serializes updates of peers.
 	peersMu sync.Mutex

@@ -127,7 +127,8 @@ func (c *Cluster) launchRemoteNodes(ctx context.Context) ([]*Node, error) {
 
 // initMembership initializes node 1, adds the other nodes as learners, and promotes them to voters.
 func (c *Cluster) initMembership(ctx context.Context) error {
-	if _, err := c.admin.Init(ctx, false); err != nil {
+	const force = true // the nodes are new, so they need not listen for an earlier cluster
+	if _, err := c.admin.Init(ctx, force); err != nil {
 		return fmt.Errorf("initialize node 1: %w", err)
 	}
 	var voters []uint64

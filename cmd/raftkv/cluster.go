@@ -42,7 +42,8 @@ func initCommand(opts *globalOptions) *cobra.Command {
 			"endpoint is already a member of a cluster, the command changes nothing.\n\n" +
 			"Otherwise it first checks the other endpoints, retrying until --timeout. It fails if one of them " +
 			"belongs to a cluster or does not respond, because clients could then write to two different " +
-			"clusters.",
+			"clusters. It also fails if the members of a cluster are calling the node, which has then started " +
+			"without its data. A node knows that two seconds after its start.",
 		Example: `  raftkv cluster init --endpoints 127.0.0.1:21001`,
 		RunE: withClient(opts, func(ctx context.Context, s *invocation, _ []string) error {
 			r, err := s.Init(ctx, force)
@@ -57,7 +58,7 @@ func initCommand(opts *globalOptions) *cobra.Command {
 		}),
 	}
 	cmd.Flags().BoolVar(&force, "force", false,
-		"bootstrap the node at the first endpoint without checking the others")
+		"bootstrap the node at the first endpoint at once, without these checks")
 	return cmd
 }
 

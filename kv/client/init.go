@@ -16,8 +16,10 @@ import (
 //
 // To avoid creating a second cluster, Init first queries all endpoints. It fails with
 // FailedPrecondition if another endpoint belongs to a cluster, and with Unavailable if one has
-// still not responded when the time for retries is up. If force is true, Init skips this check and
-// bootstraps the first endpoint. A host name with several addresses counts as that many endpoints.
+// still not responded when the time for retries is up. A host name with several addresses counts as
+// that many endpoints. Init also fails with FailedPrecondition if the members of a cluster are calling
+// the node, which knows that two seconds after its start. If force is true, Init skips these checks
+// and bootstraps the first endpoint.
 func (c *Client) Init(ctx context.Context, force bool) (*clusterv1.InitResponse, error) {
 	address := c.cfg.Endpoints[0]
 	if !force {
@@ -26,7 +28,7 @@ func (c *Client) Init(ctx context.Context, force bool) (*clusterv1.InitResponse,
 			return nil, e
 		}
 	}
-	return invoke[clusterv1.InitResponse](ctx, c, methodInit, c.pinnedTo(address), &clusterv1.InitRequest{})
+	return invoke[clusterv1.InitResponse](ctx, c, methodInit, c.pinnedTo(address), &clusterv1.InitRequest{Force: force})
 }
 
 // chooseInitEndpoint returns the endpoint to send Init to. It returns an error if it cannot rule

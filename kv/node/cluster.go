@@ -33,7 +33,7 @@ type clusterService struct {
 
 // Init implements clusterv1.ClusterServer. It returns once the cluster's first entry is durable
 // and, for a new cluster, once there is a leader, so that the client's next call finds one.
-func (s *clusterService) Init(ctx context.Context, _ *clusterv1.InitRequest) (*clusterv1.InitResponse, error) {
+func (s *clusterService) Init(ctx context.Context, req *clusterv1.InitRequest) (*clusterv1.InitResponse, error) {
 	ctx, cancel := withEarlierDeadline(ctx)
 	defer cancel()
 
@@ -43,6 +43,9 @@ func (s *clusterService) Init(ctx context.Context, _ *clusterv1.InitRequest) (*c
 			"a node with join set bootstraps a cluster with the other initial members: see raftkv cluster status"))
 	}
 	err := ctx.Err()
+	if err == nil && s.member.ClusterID() == 0 && !req.GetForce() {
+		err = s.checkNotCalled(ctx)
+	}
 	if err != nil {
 		return resp, s.errors.Status(err)
 	}
@@ -51,6 +54,24 @@ func (s *clusterService) Init(ctx context.Context, _ *clusterv1.InitRequest) (*c
 		err = s.waitUntilInitialized(ctx, resp.GetCreated())
 	}
 	return resp, s.errors.Status(markChangeInterrupted(err))
+}
+
+// checkNotCalled waits until the node has listened long enough, and fails if a cluster is calling it.
+func (s *clusterService) checkNotCalled(ctx context.Context) error {
+	if left := s.guard.listeningTimeLeft(); left > 0 {
+		select {
+		case <-time.After(left):
+		case <-ctx.Done():
+			return fmt.Errorf("a node listens for the members of an existing cluster during its first %v: %w",
+				listeningTime, ctx.Err())
+		case <-s.replica.Done():
+			return replica.ErrStopped
+		}
+	}
+	if reason := s.guard.whyNotAlone(); reason != "" {
+		return rejectedf("%s", reason)
+	}
+	return nil
 }
 
 // waitUntilInitialized waits until the store has applied the first entry, which implies that the
@@ -78,13 +99,18 @@ func (s *clusterService) Describe(
 	if err != nil {
 		return nil, err
 	}
-	return &clusterv1.DescribeResponse{
+	resp := &clusterv1.DescribeResponse{
 		Node:           s.member.self,
 		ClusterId:      clusterID,
 		Join:           s.cfg.initialMembers(),
 		Protocol:       transport.ProtocolVersion,
 		MaxRequestSize: uint64(s.cfg.MaxRequestSize),
-	}, nil
+	}
+	if clusterID == 0 {
+		resp.ListeningNanos = uint64(s.guard.listeningTimeLeft()) // first, so that no call is missed
+		resp.BootstrapRefusal = s.guard.whyNotAlone()
+	}
+	return resp, nil
 }
 
 // durableClusterID returns the ID of this node's cluster, or 0 if it is in none. During a bootstrap it

@@ -66,16 +66,22 @@ func (d *nodeDialer) dialClientPort(ctx context.Context, address string) (net.Co
 }
 
 // describeAll calls Describe on the nodes at all addresses, and returns a response or an error for
-// each. The calls run concurrently, so that an unreachable machine doesn't delay the others.
-func (d *nodeDialer) describeAll(ctx context.Context, addresses []string) ([]*clusterv1.DescribeResponse, []error) {
+// each. The calls run concurrently, so that an unreachable machine doesn't delay the others. The
+// remaining calls are canceled after a response for which isEnough, unless it is nil, returns true.
+func (d *nodeDialer) describeAll(
+	ctx context.Context, addresses []string, isEnough func(*clusterv1.DescribeResponse) bool,
+) ([]*clusterv1.DescribeResponse, []error) {
+	ctx, cancel := context.WithTimeout(ctx, memberRPCTimeout)
+	defer cancel()
 	responses := make([]*clusterv1.DescribeResponse, len(addresses))
 	errs := make([]error, len(addresses))
 	var wg sync.WaitGroup
 	for i, address := range addresses {
 		wg.Go(func() {
-			ctx, cancel := context.WithTimeout(ctx, memberRPCTimeout)
-			defer cancel()
 			responses[i], errs[i] = d.describe(ctx, 0, address)
+			if isEnough != nil && isEnough(responses[i]) {
+				cancel()
+			}
 		})
 	}
 	wg.Wait()

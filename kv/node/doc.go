@@ -29,8 +29,8 @@
 //
 // This package holds a node's settings (config.go), creates and connects its components (setup.go),
 // starts and stops them (node.go, stop.go), and administers the cluster (cluster.go, membership.go,
-// join.go). The requests of clients are served by packages under kv/internal: kvservice implements
-// the KV service, and forward passes writes from a follower to the leader.
+// join.go, splitguard.go). The requests of clients are served by packages under kv/internal:
+// kvservice implements the KV service, and forward passes writes from a follower to the leader.
 //
 // # Resource limits
 //

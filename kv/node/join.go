@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"raftlab/internal/dial"
+	"raftlab/internal/timer"
 	"raftlab/kv/client"
 	"raftlab/kv/internal/replica"
 	"raftlab/kv/internal/storage"
@@ -54,14 +55,21 @@ func (k *membershipKeeper) join(ctx context.Context) error {
 // discoverCluster joins the cluster that one of the initial members belongs to. If none of them has
 // one, the first in sorted order bootstraps a cluster in which all of them vote, so no node ever
 // leads alone. That requires a response from every initial member, because one that is down may
-// have data.
+// have data, and that no cluster is calling any of them.
 func (k *membershipKeeper) discoverCluster(ctx context.Context) error {
 	addresses := k.cfg.initialMembers()
-	responses, errs := k.dialer.describeAll(ctx, addresses)
+	responses, errs := k.dialer.describeAll(ctx, addresses, nil)
 
 	for i, remote := range responses {
 		if remote.GetClusterId() == 0 {
 			continue
+		}
+		for j, other := range responses {
+			if other.GetClusterId() != 0 && other.GetClusterId() != remote.GetClusterId() {
+				return k.wait(fmt.Sprintf("join leads to two clusters, %016x at %s and %016x at %s: "+
+					"correct it, or the data-dir of one of those nodes",
+					remote.GetClusterId(), addresses[i], other.GetClusterId(), addresses[j]))
+			}
 		}
 		k.waitReason.Store(nil)
 		if err := transport.CheckProtocolVersion(remote.GetNode().GetId(), remote.GetProtocol()); err != nil {
@@ -72,6 +80,7 @@ func (k *membershipKeeper) discoverCluster(ctx context.Context) error {
 	}
 
 	members := make(map[uint64]*kvv1.Member)
+	var listeningTimeLeft time.Duration
 	for i, remote := range responses {
 		id := remote.GetNode().GetId()
 		protocolErr := transport.CheckProtocolVersion(id, remote.GetProtocol())
@@ -81,6 +90,8 @@ func (k *membershipKeeper) discoverCluster(ctx context.Context) error {
 			reason = fmt.Sprintf("%s may have a cluster but is unavailable: %s", addresses[i], dial.DescribeError(errs[i]))
 		case protocolErr != nil:
 			reason = status.Convert(protocolErr).Message()
+		case remote.GetBootstrapRefusal() != "":
+			reason = fmt.Sprintf("%s forms no cluster: %s", addresses[i], remote.GetBootstrapRefusal())
 		case !slices.Equal(remote.GetJoin(), addresses):
 			reason = fmt.Sprintf("%s has join=%q, but this node has join=%q: use the same list on all nodes",
 				addresses[i], strings.Join(remote.GetJoin(), ","), strings.Join(addresses, ","))
@@ -88,19 +99,31 @@ func (k *membershipKeeper) discoverCluster(ctx context.Context) error {
 			reason = fmt.Sprintf("%s is node %d, and so is another address in join", addresses[i], id)
 		}
 		if reason != "" {
-			k.waitReason.Store(&reason)
-			return errors.New(reason)
+			return k.wait(reason)
 		}
 		members[id] = remote.GetNode()
+		listeningTimeLeft = max(listeningTimeLeft, time.Duration(remote.GetListeningNanos()))
 	}
 	k.waitReason.Store(nil)
 
 	if responses[0].GetNode().GetId() != k.member.id() {
 		return nil // the first member bootstraps the cluster
 	}
+	if listeningTimeLeft > 0 {
+		if err := timer.Sleep(ctx, listeningTimeLeft); err != nil {
+			return err
+		}
+		return k.discoverCluster(ctx)
+	}
 	byID := func(a, b *kvv1.Member) int { return cmp.Compare(a.GetId(), b.GetId()) }
 	_, _, err := k.member.createCluster(ctx, slices.SortedFunc(maps.Values(members), byID)...)
 	return err
+}
+
+// wait records why this node can't enter a cluster yet, and returns that as an error.
+func (k *membershipKeeper) wait(reason string) error {
+	k.waitReason.Store(&reason)
+	return errors.New(reason)
 }
 
 // joinWaitReason explains why the initial members can't bootstrap a cluster yet, or returns "".

@@ -37,6 +37,7 @@ type membershipKeeper struct {
 	member  *localMember
 	replica *replica.Replica
 	dialer  *nodeDialer
+	guard   *splitGuard
 	fail    func(error) // stops the node
 
 	// waitReason explains why the initial members can't bootstrap a cluster yet, or is nil.
@@ -61,6 +62,9 @@ func (k *membershipKeeper) onLeaderChange(leader uint64) {
 func (k *membershipKeeper) run(ctx context.Context) {
 	var lastProblem string
 	runPeriodically(ctx, membershipCheckInterval, func() {
+		if k.guard.whyHeld() != "" {
+			return
+		}
 		var problem string
 		if err := cmp.Or(k.join(ctx), k.checkMembership(ctx)); err != nil {
 			problem = dial.DescribeError(err)

@@ -82,7 +82,7 @@ func startCluster(t *testing.T, n int, set func(*Options)) []*testNode {
 	t.Helper()
 	ctx := testutil.Context(t)
 	members := []*testNode{startNode(t, 1, set)}
-	_, err := members[0].cluster.Init(ctx, &clusterv1.InitRequest{})
+	_, err := members[0].cluster.Init(ctx, &clusterv1.InitRequest{Force: true})
 	require.NoError(t, err)
 	voters := []uint64{1}
 	for i := range n - 1 {
@@ -258,9 +258,8 @@ func TestFatalError(t *testing.T) {
 	m := startCluster(t, 1, nil)[0]
 	require.NoError(t, m.Err())
 	reason := fmt.Errorf("remove node 1, add it again under a new id")
-	handler := peerHandler{fail: m.fail}
-	handler.ReportRejected(reason)
-	handler.ReportRejected(fmt.Errorf("a second reason"))
+	m.fail(reason)
+	m.fail(fmt.Errorf("a second reason"))
 	assert.Equal(t, reason, waitForExit(t, m.Node))
 	assert.Equal(t, reason, m.Stop(t.Context()))
 	m.err = nil // for the cleanup

@@ -23,6 +23,7 @@ type peerHandler struct {
 	*replica.Replica
 
 	member *localMember
+	guard  *splitGuard
 	fail   func(error) // stops the node
 
 	admitSnapshot func(*raftpb.Message) error // see capacityMonitor.admitSnapshot
@@ -32,12 +33,14 @@ var _ transport.Handler = peerHandler{}
 
 // Identity implements transport.Handler.
 func (h peerHandler) Identity() transport.Identity {
+	// The log of a larger cluster begins with one member too, but that member does not lead during a replay.
+	leadsAlone := len(h.Membership().GetNodes()) == 1 && h.member.IsLeader()
 	return transport.Identity{
 		ClusterID:   h.member.ClusterID(),
 		NodeID:      h.member.self.GetId(),
 		Incarnation: h.member.self.GetIncarnation(),
 		PeerAddress: h.member.self.GetPeerAddress(),
-		SoleMember:  len(h.Membership().GetNodes()) == 1,
+		SoleMember:  leadsAlone && h.guard.listeningTimeLeft() > 0,
 	}
 }
 
@@ -45,6 +48,9 @@ func (h peerHandler) Identity() transport.Identity {
 func (h peerHandler) Step(clusterID uint64, m *raftpb.Message) error {
 	if m.GetType() == raftpb.MsgProp { // it would bypass admission control
 		return status.Error(codes.PermissionDenied, "MsgProp arrived from the network, but proposal forwarding is disabled")
+	}
+	if h.guard.whyHeld() != "" {
+		return nil // Raft repeats what it still needs
 	}
 	// An empty log accepts only an append that starts at the first entry.
 	startsLog := m.GetType() == raftpb.MsgApp && m.GetIndex() == 0 && len(m.GetEntries()) > 0
@@ -62,6 +68,9 @@ func (h peerHandler) OpenSnapshot(m *raftpb.Message, resumes bool) (io.WriterTo,
 
 // AcceptSnapshot implements transport.Handler.
 func (h peerHandler) AcceptSnapshot(clusterID uint64, m *raftpb.Message) (transport.SnapshotWriter, error) {
+	if reason := h.guard.whyHeld(); reason != "" {
+		return nil, status.Error(codes.Unavailable, reason)
+	}
 	if err := h.member.runInCluster(clusterID, true, func() {}); err != nil {
 		return nil, err
 	}
@@ -83,7 +92,9 @@ func (h peerHandler) SetMaxEntrySize(bytes uint64) { h.SetMaxEntryBytes(bytes) }
 
 // ReportRejected implements transport.Handler. The cluster has rejected this node because it
 // depends on data that the node has lost, so the node must stop.
-func (h peerHandler) ReportRejected(err error) { h.fail(withoutStatus(err)) }
+func (h peerHandler) ReportRejected(err error) {
+	h.fail(fmt.Errorf("%s, so %w", h.guard.describeData(), withoutStatus(err)))
+}
 
 // peerSet decides which nodes are the transport's peers: the other members, and a leader that has been
 // removed. Such a leader still needs responses, because it transfers leadership only once a quorum has

@@ -79,7 +79,7 @@ func (n *Node) status(ctx context.Context) (*clusterv1.StatusResponse, error) {
 		Revision:      state.Revision,
 		Keys:          state.Keys,
 		Counters:      map[string]uint64{},
-		Problem:       status.Problem,
+		Problem:       cmp.Or(n.guard.problem(), status.Problem),
 		Version:       process.CurrentBuild().Label(),
 		Config:        n.cfg.Values(),
 	}

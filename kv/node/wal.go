@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"strings"
 
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -44,6 +45,7 @@ func (n *Node) recoverState(opts *Options) (*storage.Memory, error) {
 		FS:     opts.fs,
 		Sync:   n.cfg.Sync,
 		Node:   n.cfg.ID,
+		Join:   strings.Join(n.cfg.initialMembers(), ","),
 		Logger: n.log,
 		Load:   loadSnapshot,
 
@@ -59,6 +61,10 @@ func (n *Node) recoverState(opts *Options) (*storage.Memory, error) {
 	}
 
 	raftLog := n.disk.Log()
+	if n.disk.IsNew() {
+		n.log.Info("created an empty data directory", "data_dir", n.cfg.DataDir)
+		return raftLog, nil
+	}
 	firstIndex, _ := raftLog.FirstIndex()
 	lastIndex, _ := raftLog.LastIndex()
 	n.log.Info("recovered", "data_dir", n.cfg.DataDir, "snapshot_index", snapshotIndex,

@@ -122,12 +122,23 @@ type Translator struct {
 	NodeID         uint64
 	Leader         func() *kvv1.NotLeader // returns the leader that this node knows
 	ClusterID      func() uint64          // returns 0 if the node is in no cluster; may be nil
+	WhyHeld        func() string          // returns why the node may not serve yet, or ""; may be nil
 	TooLargeAdvice func() string          // returns advice for replica.ErrTooLarge; may be nil
 }
 
-// CheckCluster rejects an RPC whose metadata names a cluster other than the node's. The code is
-// Unavailable, because another node may be able to serve it.
+// CheckCluster rejects an RPC whose metadata names a cluster other than the node's, and any RPC while
+// the node is unsure that it is in the right cluster. The code is Unavailable, because another node
+// may be able to serve it.
 func (t Translator) CheckCluster(ctx context.Context) error {
+	if t.WhyHeld != nil {
+		if reason := t.WhyHeld(); reason != "" {
+			return &Error{
+				Code:    codes.Unavailable,
+				Applied: kvv1.Applied_APPLIED_NO,
+				Message: fmt.Sprintf("node %d is not serving yet: %s", t.NodeID, reason),
+			}
+		}
+	}
 	values := metadata.ValueFromIncomingContext(ctx, dial.ClusterHeader)
 	if len(values) == 0 || t.ClusterID == nil {
 		return nil

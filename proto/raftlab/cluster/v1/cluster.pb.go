@@ -83,7 +83,9 @@ func (Role) EnumDescriptor() ([]byte, []int) {
 }
 
 type InitRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Bootstrap at once, even if the members of a cluster are calling the node.
+	Force         bool `protobuf:"varint,1,opt,name=force,proto3" json:"force,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -116,6 +118,13 @@ func (x *InitRequest) ProtoReflect() protoreflect.Message {
 // Deprecated: Use InitRequest.ProtoReflect.Descriptor instead.
 func (*InitRequest) Descriptor() ([]byte, []int) {
 	return file_raftlab_cluster_v1_cluster_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *InitRequest) GetForce() bool {
+	if x != nil {
+		return x.Force
+	}
+	return false
 }
 
 type InitResponse struct {
@@ -227,6 +236,12 @@ type DescribeResponse struct {
 	Protocol uint32 `protobuf:"varint,4,opt,name=protocol,proto3" json:"protocol,omitempty"`
 	// Largest request that the node accepts from a client, in bytes.
 	MaxRequestSize uint64 `protobuf:"varint,5,opt,name=max_request_size,json=maxRequestSize,proto3" json:"max_request_size,omitempty"`
+	// Why the node must not be an initial member of a new cluster; normally empty. The members of
+	// an existing cluster are calling its address, so it has probably started without its data.
+	BootstrapRefusal string `protobuf:"bytes,6,opt,name=bootstrap_refusal,json=bootstrapRefusal,proto3" json:"bootstrap_refusal,omitempty"`
+	// How much longer the node has to listen for such calls before an empty bootstrap_refusal
+	// is conclusive.
+	ListeningNanos uint64 `protobuf:"varint,7,opt,name=listening_nanos,json=listeningNanos,proto3" json:"listening_nanos,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -292,6 +307,20 @@ func (x *DescribeResponse) GetProtocol() uint32 {
 func (x *DescribeResponse) GetMaxRequestSize() uint64 {
 	if x != nil {
 		return x.MaxRequestSize
+	}
+	return 0
+}
+
+func (x *DescribeResponse) GetBootstrapRefusal() string {
+	if x != nil {
+		return x.BootstrapRefusal
+	}
+	return ""
+}
+
+func (x *DescribeResponse) GetListeningNanos() uint64 {
+	if x != nil {
+		return x.ListeningNanos
 	}
 	return 0
 }
@@ -810,7 +839,8 @@ type StatusResponse struct {
 	// Why this node can't yet bootstrap a cluster with the other nodes in its join
 	// setting. For example, one of them does not respond and may already be in a cluster.
 	JoinWaitReason string `protobuf:"bytes,24,opt,name=join_wait_reason,json=joinWaitReason,proto3" json:"join_wait_reason,omitempty"`
-	// Why this node rejects its leader or is unfit to lead, and what to do about it; normally empty.
+	// Why this node rejects its leader, is unfit to lead or doubts that it has the right data, and
+	// what to do about it; normally empty.
 	Problem string `protobuf:"bytes,25,opt,name=problem,proto3" json:"problem,omitempty"`
 	// Why this node rejects writes that add data, or would if it were the leader, and what
 	// to do about it; empty if it has room for them.
@@ -1455,21 +1485,24 @@ var File_raftlab_cluster_v1_cluster_proto protoreflect.FileDescriptor
 
 const file_raftlab_cluster_v1_cluster_proto_rawDesc = "" +
 	"\n" +
-	" raftlab/cluster/v1/cluster.proto\x12\x12raftlab.cluster.v1\x1a\x1braftlab/kv/v1/command.proto\x1a\x16raftlab/kv/v1/kv.proto\"\r\n" +
-	"\vInitRequest\"`\n" +
+	" raftlab/cluster/v1/cluster.proto\x12\x12raftlab.cluster.v1\x1a\x1braftlab/kv/v1/command.proto\x1a\x16raftlab/kv/v1/kv.proto\"#\n" +
+	"\vInitRequest\x12\x14\n" +
+	"\x05force\x18\x01 \x01(\bR\x05force\"`\n" +
 	"\fInitResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\x06R\tclusterId\x12\x17\n" +
 	"\anode_id\x18\x02 \x01(\x04R\x06nodeId\x12\x18\n" +
 	"\acreated\x18\x03 \x01(\bR\acreated\"\x11\n" +
-	"\x0fDescribeRequest\"\xb6\x01\n" +
+	"\x0fDescribeRequest\"\x8c\x02\n" +
 	"\x10DescribeResponse\x12)\n" +
 	"\x04node\x18\x01 \x01(\v2\x15.raftlab.kv.v1.MemberR\x04node\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x02 \x01(\x06R\tclusterId\x12\x12\n" +
 	"\x04join\x18\x03 \x03(\tR\x04join\x12\x1a\n" +
 	"\bprotocol\x18\x04 \x01(\rR\bprotocol\x12(\n" +
-	"\x10max_request_size\x18\x05 \x01(\x04R\x0emaxRequestSize\"=\n" +
+	"\x10max_request_size\x18\x05 \x01(\x04R\x0emaxRequestSize\x12+\n" +
+	"\x11bootstrap_refusal\x18\x06 \x01(\tR\x10bootstrapRefusal\x12'\n" +
+	"\x0flistening_nanos\x18\a \x01(\x04R\x0elisteningNanos\"=\n" +
 	"\x11AddLearnerRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\"\x81\x01\n" +

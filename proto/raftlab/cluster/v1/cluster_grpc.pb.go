@@ -40,7 +40,9 @@ const (
 // with FAILED_PRECONDITION and a NotLeader detail instead. Calls are idempotent: repeating
 // one succeeds. Errors carry an Outcome detail, as in KV.
 type ClusterClient interface {
-	// Init bootstraps a single-node cluster on this node.
+	// Init bootstraps a single-node cluster on this node. It fails with FAILED_PRECONDITION while
+	// the members of a cluster are calling the node's peer address. To find that out, it waits until
+	// the node has been running for two seconds.
 	Init(ctx context.Context, in *InitRequest, opts ...grpc.CallOption) (*InitResponse, error)
 	// Describe returns the identity and addresses of this node. The leader
 	// calls it to add the node. While the node bootstraps a cluster, the call waits
@@ -152,7 +154,9 @@ func (c *clusterClient) Status(ctx context.Context, in *StatusRequest, opts ...g
 // with FAILED_PRECONDITION and a NotLeader detail instead. Calls are idempotent: repeating
 // one succeeds. Errors carry an Outcome detail, as in KV.
 type ClusterServer interface {
-	// Init bootstraps a single-node cluster on this node.
+	// Init bootstraps a single-node cluster on this node. It fails with FAILED_PRECONDITION while
+	// the members of a cluster are calling the node's peer address. To find that out, it waits until
+	// the node has been running for two seconds.
 	Init(context.Context, *InitRequest) (*InitResponse, error)
 	// Describe returns the identity and addresses of this node. The leader
 	// calls it to add the node. While the node bootstraps a cluster, the call waits
