@@ -443,7 +443,7 @@ func TestPrintStatus(t *testing.T) {
 	}
 }
 
-// Node 2 has only just been killed, whereas node 3 is unreachable only from this host.
+// Node 2 has only just been killed, and node 3 has frozen so recently that the leader has not noticed.
 func TestStatusRowOfUnreachableNode(t *testing.T) {
 	leader := &clusterv1.StatusResponse{
 		NodeId: 1, LeaderId: 1, LogLastIndex: 13,
@@ -454,7 +454,7 @@ func TestStatusRowOfUnreachableNode(t *testing.T) {
 	var got bytes.Buffer
 	require.NoError(t, printStatus(&got, leader, statuses{1: leader}, nil))
 	assert.Contains(t, got.String(), "b:1  unreachable\n")
-	assert.Contains(t, got.String(), "c:1  13 entries behind\n")
+	assert.Contains(t, got.String(), "c:1  unreachable from this host\n")
 }
 
 // status tries the endpoints until one responds.

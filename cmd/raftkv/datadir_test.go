@@ -3,12 +3,14 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/internal/testutil"
 	"raftlab/kv/node"
 )
 
@@ -40,7 +42,8 @@ func TestServeKeepsItsDataByDefault(t *testing.T) {
 			first.do(t, "put", "greeting", "hello")
 			first.stop()
 			require.Equal(t, exitOK, first.wait(t))
-			assert.Regexp(t, `data_dir=\S*`+test.dir, first.stderr.String())
+			assert.Regexp(t, `created an empty data directory.* data_dir=/\S*`+test.dir, first.stderr.String())
+			assert.NotContains(t, first.stderr.String(), "recovered")
 
 			second := runServe(t, flags...)
 			assert.Equal(t, "hello", second.do(t, "get", "greeting"))
@@ -48,8 +51,47 @@ func TestServeKeepsItsDataByDefault(t *testing.T) {
 			info, err := os.Stat(test.dir)
 			require.NoError(t, err)
 			assert.Equal(t, os.FileMode(0o700), info.Mode().Perm())
+			second.stop()
+			require.Equal(t, exitOK, second.wait(t))
+			assert.Regexp(t, `recovered.* data_dir=/\S*`+test.dir, second.stderr.String())
 		})
 	}
+}
+
+func TestServeExitsIfJoinLeadsToAnotherCluster(t *testing.T) {
+	clusterID := regexp.MustCompile(`[0-9a-f]{16}`)
+	dir := t.TempDir()
+	first := startServe(t, "--data-dir", dir)
+	own := clusterID.FindString(first.do(t, "cluster", "init"))
+	first.stop()
+	require.Equal(t, exitOK, first.wait(t))
+	other := startServe(t)
+	foreign := clusterID.FindString(other.do(t, "cluster", "init"))
+
+	got := raftkv(testutil.Context(t), "", "serve", "--addr", "127.0.0.1:0", "--data-dir", dir, "--join", other.ready.Addr)
+	assert.Equal(t, exitFailure, got.code)
+	assert.Contains(t, got.stderr,
+		"raftkv: the data directory "+dir+" belongs to cluster "+own+", but join leads to cluster "+foreign)
+}
+
+// The node waits for no other node, so it is not ready, and status says where it has looked for its data.
+func TestNodeInTheWrongDirectoryIsNotReady(t *testing.T) {
+	first := startServe(t)
+	second := startServe(t, "--id", "2")
+	first.do(t, "cluster", "init")
+	first.do(t, "cluster", "add-learner", "--id", "2", "--addr", second.ready.Addr)
+	second.stop()
+	require.Equal(t, exitOK, second.wait(t))
+
+	dir := t.TempDir()
+	lost := startServe(t, "--id", "3", "--join", "127.0.0.1:1", "--peer-addr", second.ready.PeerAddr, "--data-dir", dir)
+	reason := "the data directory " + dir + " is empty, but the members of cluster "
+	testutil.Eventually(t, "status gives the reason", func() bool {
+		return strings.Contains(raftkv(t.Context(), "", "cluster", "status", "--endpoints", lost.ready.Addr).stdout, reason)
+	})
+	got := raftkv(t.Context(), "", "cluster", "ready", "--endpoints", lost.ready.Addr)
+	assert.Equal(t, exitFailure, got.code)
+	assert.Contains(t, got.stderr, reason)
 }
 
 func TestNodeWithoutAnIDFindsItAgain(t *testing.T) {

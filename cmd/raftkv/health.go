@@ -14,9 +14,12 @@ import (
 // That includes a disk without any free space, because an append waits for space.
 const stalledAppend = time.Second
 
-// checkHealth returns an error if there is no leader, or if a voter cannot replicate or could not be
-// checked. st is the leader's status if the leader responded.
+// checkHealth returns an error if the nodes belong to several clusters, if there is no leader, or if a
+// voter cannot replicate or could not be checked. st is the leader's status if the leader responded.
 func checkHealth(st *clusterv1.StatusResponse, running statuses, problems []problem) error {
+	if hasOtherCluster(problems) {
+		return errors.New("the nodes belong to more than one cluster")
+	}
 	leader := running[st.GetLeaderId()]
 	hasSteppedDown := leader != nil && leader.GetLeaderId() != st.GetLeaderId()
 	if st.GetLeaderId() == 0 || hasSteppedDown {

@@ -155,19 +155,22 @@ func peerProblems(st *clusterv1.StatusResponse, running statuses) []problem {
 }
 
 // otherClusterProblem describes the node at address, which belongs to a different cluster than the
-// node that st is from.
-func otherClusterProblem(st, other *clusterv1.StatusResponse, address string) problem {
-	id := other.GetNodeId()
-	advice := fmt.Sprintf(
-		"restart it with an empty data directory, then run raftkv cluster add-learner --endpoints %s --id %d --addr %s",
-		st.GetMembership().Member(st.GetNodeId()).GetAddress(), id, address)
-	if join := st.GetConfig()["join"]; join != "" {
-		advice = "restart it with an empty data directory and --join " + join
+// one that is shown. Either of the two may hold the data that matters, so it advises deleting neither.
+func otherClusterProblem(other *clusterv1.StatusResponse, address string) problem {
+	data := "in memory"
+	if dir := other.GetConfig()["data-dir"]; dir != "" {
+		data = "in " + dir
 	}
 	return problem{
-		node:  id,
+		node:  other.GetNodeId(),
 		cause: causeOtherCluster,
-		description: fmt.Sprintf("node %d at %s belongs to another cluster, %016x: correct --endpoints. "+
-			"If it should be in this cluster and its data is not needed, %s", id, address, other.GetClusterId(), advice),
+		description: fmt.Sprintf("node %d at %s belongs to another cluster, %016x, and has its data %s: "+
+			"correct --endpoints. If the nodes should be one cluster, check that each was started with its own "+
+			"data directory", other.GetNodeId(), address, other.GetClusterId(), data),
 	}
+}
+
+// hasOtherCluster reports whether the nodes that responded belong to more than one cluster.
+func hasOtherCluster(problems []problem) bool {
+	return slices.ContainsFunc(problems, func(p problem) bool { return p.cause == causeOtherCluster })
 }

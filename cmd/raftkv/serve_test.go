@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/internal/clienttest"
 	"raftlab/internal/process"
 	"raftlab/internal/testutil"
 	"raftlab/kv/client"
@@ -325,7 +326,21 @@ func TestStatusOfTwoClusters(t *testing.T) {
 	}
 	got := raftkv(t.Context(), "", "cluster", "status", "--endpoints", first.ready.Addr+","+second.ready.Addr)
 	require.Contains(t, got.stdout, "! node 2 at "+second.ready.Addr+" belongs to another cluster, ", "%+v", got)
-	require.Contains(t, got.stdout, "correct --endpoints")
+	assert.Contains(t, got.stdout, "correct --endpoints")
+	assert.Contains(t, got.stdout, "has its data in "+string(filepath.Separator))
+	assert.NotRegexp(t, "empty|delete", got.stdout)
+	assert.Equal(t, exitFailure, got.code)
+	assert.Equal(t, "raftkv: the nodes belong to more than one cluster\n", got.stderr)
+}
+
+// A node that is in no cluster does not make the cluster of the next endpoint another one.
+func TestStatusOfNewNodeAndLeaderlessCluster(t *testing.T) {
+	cluster := clienttest.Start(t, 1)
+	cluster.SetLeader(0)
+	got := raftkv(t.Context(), "", "cluster", "status", "--endpoints",
+		startServe(t, "--id", "2").ready.Addr+","+cluster.Node(1).Address)
+	assert.Contains(t, got.stdout, ": no leader: a quorum of nodes 1 ")
+	assert.Equal(t, "raftkv: the cluster has no leader\n", got.stderr)
 }
 
 // init and status treat the addresses of a host name like listed endpoints.

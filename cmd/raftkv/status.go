@@ -32,8 +32,8 @@ func statusCommand(opts *globalOptions) *cobra.Command {
 		Long: "Show the leader, the replication lag of each member, and any problems with advice on how to fix " +
 			"them. These include each broken link between running voters. " +
 			"For nodes with a WAL, also show the fsync latency, as the median of the last five fsyncs.\n\n" +
-			"Without --watch, the exit code is 1 if there is no leader, or if a voter is unreachable or cannot " +
-			"replicate. Learners and lag alone do not count.\n\n" +
+			"Without --watch, the exit code is 1 if the nodes belong to more than one cluster, if there is no " +
+			"leader, or if a voter is unreachable or cannot replicate. Learners and lag alone do not count.\n\n" +
 			"With -o json, print the full status of the first endpoint that knows a leader: its progress and that " +
 			"of its peers, its settings and metrics, and the latency of each stage of a write. " +
 			`The field "problems" lists the problems of the whole cluster.`,
@@ -82,23 +82,23 @@ func (s *invocation) collectStatuses(ctx context.Context, st *clusterv1.StatusRe
 	addresses := otherAddresses(st, resolveAll(ctx, s.opts.endpoints))
 	responses := make([]*clusterv1.StatusResponse, len(addresses))
 	errs := make([]error, len(addresses))
-	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	attemptCtx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	var wg sync.WaitGroup
 	for i, address := range addresses {
-		wg.Go(func() { responses[i], errs[i] = s.Status(ctx, address, false) })
+		wg.Go(func() { responses[i], errs[i] = s.Status(attemptCtx, address, false) })
 	}
 	wg.Wait()
 
-	// A node of another cluster may respond at several addresses. If one of them is a member's, the
-	// leader already reports the problem.
+	// Compared with a node that is in no cluster, every cluster would be another one.
+	inCluster := slices.IndexFunc(responses, func(r *clusterv1.StatusResponse) bool { return r.GetClusterId() != 0 })
+	if st.GetClusterId() == 0 && inCluster >= 0 {
+		return s.collectStatuses(ctx, responses[inCluster])
+	}
+
+	// A node of another cluster may respond at several addresses.
 	identify := func(st *clusterv1.StatusResponse) [2]uint64 { return [2]uint64{st.GetClusterId(), st.GetNodeId()} }
 	reported := map[[2]uint64]bool{}
-	for _, m := range st.GetMembership().GetNodes() {
-		if i := slices.Index(addresses, m.GetAddress()); i >= 0 {
-			reported[identify(responses[i])] = true
-		}
-	}
 	// The leader may respond at a forwarded port instead of its own address.
 	isLeader := func(other *clusterv1.StatusResponse) bool {
 		return other.GetNodeId() == st.GetLeaderId() && other.GetClusterId() == st.GetClusterId()
@@ -118,7 +118,7 @@ func (s *invocation) collectStatuses(ctx context.Context, st *clusterv1.StatusRe
 		case other.GetClusterId() != 0 && other.GetClusterId() != st.GetClusterId():
 			if !reported[identify(other)] {
 				reported[identify(other)] = true
-				problems = append(problems, otherClusterProblem(st, other, addresses[i]))
+				problems = append(problems, otherClusterProblem(other, addresses[i]))
 			}
 		case running[other.GetNodeId()] == nil:
 			running[other.GetNodeId()] = other
@@ -164,7 +164,7 @@ func printStatus(w io.Writer, st *clusterv1.StatusResponse, running statuses, pr
 	if st.GetClusterId() != 0 {
 		headline = fmt.Sprintf("cluster %016x: %s", st.GetClusterId(), headline)
 	}
-	if advice != "" {
+	if advice != "" && !hasOtherCluster(problems) { // the missing data is then in another directory
 		headline += ". " + advice
 	}
 	_, _ = fmt.Fprintln(out, wrap.Lines(headline, wrap.Width(w)))
@@ -177,10 +177,15 @@ func printStatus(w io.Writer, st *clusterv1.StatusResponse, running statuses, pr
 		if slices.Contains(voters, m.GetId()) {
 			role = "voter"
 		}
-		state := "leader"
-		if running[m.GetId()] == nil && hasLostContact(st, m.GetId()) {
+		var state string
+		switch responded := running[m.GetId()] != nil || m.GetId() == st.GetNodeId(); {
+		case !responded && hasLostContact(st, m.GetId()):
 			state = "unreachable"
-		} else if m.GetId() != st.GetLeaderId() {
+		case !responded: // it may have frozen before the leader could notice
+			state = "unreachable from this host"
+		case m.GetId() == st.GetLeaderId():
+			state = "leader"
+		default:
 			state = formatLag(st.GetLogLastIndex(), progress[m.GetId()])
 		}
 		if fsync := running[m.GetId()].GetCounters()["wal_recent_fsync_nanos"]; fsync > 0 {
@@ -224,8 +229,7 @@ func allVoters(st *clusterv1.StatusResponse) []uint64 {
 	return slices.Compact(voters)
 }
 
-// hasLostContact reports whether the node that st is from cannot reach a peer. If only this host can't,
-// as with a forwarded port, the peer's lag is still current.
+// hasLostContact reports whether the node that st is from knows that it cannot reach a peer.
 func hasLostContact(st *clusterv1.StatusResponse, id uint64) bool {
 	progress := progressByID(st)[id]
 	isSilent := progress != nil && !progress.GetRecentActive()
@@ -252,6 +256,8 @@ func describeLeadership(st *clusterv1.StatusResponse) (state, advice string) {
 	id := st.GetNodeId()
 	members := st.GetMembership()
 	switch {
+	case st.GetClusterId() == 0 && st.GetProblem() != "": // which is printed with its remedy
+		return fmt.Sprintf("node %d is not in a cluster", id), ""
 	case st.GetJoinWaitReason() != "":
 		return fmt.Sprintf("node %d is not in a cluster yet: %s", id, st.GetJoinWaitReason()), ""
 	case st.GetClusterId() == 0:
@@ -294,6 +300,9 @@ func readyCommand(opts *globalOptions) *cobra.Command {
 		Example: "  raftkv cluster ready --endpoints 127.0.0.1:21001",
 		RunE: withClient(opts, func(ctx context.Context, s *invocation, _ []string) error {
 			st, err := s.Status(ctx, "", false)
+			if st.GetClusterId() == 0 && st.GetProblem() != "" {
+				return fmt.Errorf("node %d is not in a cluster: %s", st.GetNodeId(), st.GetProblem())
+			}
 			if err != nil || st.GetJoinWaitReason() != "" {
 				return err
 			}
