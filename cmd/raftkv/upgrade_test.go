@@ -25,6 +25,8 @@ var storedData = []struct {
 	// and a snapshot of version 2.
 	{build: "0.3.0", dirs: []string{"fragment", "paced"}},
 	{build: "0.10.0", dirs: []string{"node"}, hasItems: true},
+	// The last commit whose IDENTITY file does not record join. The node was started with that setting.
+	{build: "254a5dea", dirs: []string{"node"}, hasItems: true},
 }
 
 // unpack returns a directory with the files that a build wrote.
@@ -62,6 +64,13 @@ func TestStoredDataDirectoriesOpen(t *testing.T) {
 			})
 		}
 	}
+}
+
+// A directory that has not recorded its join cannot tell that it has changed, so it must not wait for it.
+func TestStoredDataDirectoryOpensWhileJoinIsDown(t *testing.T) {
+	dir := unpack(t, "254a5dea")
+	s := startServe(t, "--data-dir", filepath.Join(dir, "node"), "--join", "127.0.0.1:1")
+	assert.Equal(t, readText(t, dir, "backup.txt"), s.do(t, "scan", ""))
 }
 
 func TestStoredBackupsLoad(t *testing.T) {
