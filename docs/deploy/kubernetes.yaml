@@ -98,6 +98,8 @@ spec:
             - {name: RAFTKV_TLS_CERT, value: /certs/tls.crt}
             - {name: RAFTKV_TLS_KEY, value: /certs/tls.key}
             - {name: RAFTKV_TLS_CA, value: /certs/ca.crt}
+            # raftkv load keeps a copy of its input here. An emptyDir would block a plain "kubectl drain".
+            - {name: TMPDIR, value: /data}
           ports: [{name: client, containerPort: 21001}, {name: peer, containerPort: 22001}, {name: debug, containerPort: 23001}]
           readinessProbe:
             exec: {command: [/raftkv, cluster, ready, --timeout=2s]}
@@ -106,10 +108,9 @@ spec:
           resources: {requests: {cpu: 500m, memory: 1Gi}, limits: {memory: 1Gi}}
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           terminationMessagePolicy: FallbackToLogsOnError
-          volumeMounts: [{name: data, mountPath: /data}, {name: certs, mountPath: /certs, readOnly: true}, {name: tmp, mountPath: /tmp}]
+          volumeMounts: [{name: data, mountPath: /data}, {name: certs, mountPath: /certs, readOnly: true}]
       volumes:
         - {name: certs, secret: {secretName: raftkv-certs, defaultMode: 0440}}
-        - {name: tmp, emptyDir: {}} # raftkv load keeps a copy of its input here.
   volumeClaimTemplates:
     - metadata: {name: data, labels: {app.kubernetes.io/name: raftlab, app.kubernetes.io/instance: raftkv, app.kubernetes.io/component: server}}
       # This is enough for 2 GiB of data. See "Disk and memory" in docs/operating.md if you raise the memory limit.

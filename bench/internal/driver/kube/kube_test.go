@@ -61,7 +61,8 @@ func TestManifest(t *testing.T) {
 			assert.NoError(t, cfg.Effective().Validate())
 		}
 	}
-	assert.Contains(t, string(text), "mountPath: /tmp}", "raftkv load needs it, and the root is read-only")
+	assert.Contains(t, string(text), "{name: TMPDIR, value: /data}", "raftkv load needs it, and the root is read-only")
+	assert.NotContains(t, string(text), "emptyDir:", "it blocks kubectl drain")
 	assert.Equal(t, "Service PodDisruptionBudget StatefulSet", strings.Join(kinds, " "))
 }
 
