@@ -27,6 +27,8 @@ var storedData = []struct {
 	{build: "0.10.0", dirs: []string{"node"}, hasItems: true},
 	// The last commit whose IDENTITY file does not record join. The node was started with that setting.
 	{build: "254a5dea", dirs: []string{"node"}, hasItems: true},
+	// Its IDENTITY file records join.
+	{build: "a88f7394", dirs: []string{"node"}, hasItems: true},
 }
 
 // unpack returns a directory with the files that a build wrote.
