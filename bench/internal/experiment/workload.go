@@ -57,6 +57,12 @@ func (m *Matrix) applyWorkload(c *candidate) error {
 		m.Warnings.Add(w)
 	}
 
+	hasOwnClients := c.fields.has(param.Clients.Name) ||
+		m.experiment.IsExplicit(param.Clients.Name) && m.experiment.Fixed.has(param.Clients.Name)
+	if workload.DefaultClients > 0 && !hasOwnClients && s.Load.Rate == 0 {
+		s.Load.Clients = workload.DefaultClients
+	}
+
 	var overridden []string
 	for _, wanted := range workload.Settings {
 		key := wanted.Name

@@ -50,6 +50,34 @@ func TestExplicitSettingsModifyAWorkload(t *testing.T) {
 	assert.Subset(t, m.Variants[0].Config, want)
 }
 
+func TestClientsOfAWorkload(t *testing.T) {
+	file := func(text string) string {
+		path := filepath.Join(t.TempDir(), "properties")
+		require.NoError(t, os.WriteFile(path, []byte("recordcount=10\n"+text), 0o600))
+		return path
+	}
+	for name, tt := range map[string]struct{ workload, set, vary, want string }{
+		"a file has one, as in YCSB":     {workload: file(""), want: "1"},
+		"or its threadcount":             {workload: file("threadcount=3"), want: "3"},
+		"a flag wins":                    {workload: file(""), set: "clients=16", want: "16"},
+		"so does a list":                 {workload: file(""), vary: "clients=8,16", want: "8"},
+		"an open loop adds its own":      {workload: file(""), set: "rate=100", want: results.AutoClients},
+		"a built-in one has the default": {workload: "ycsb-a", want: "64"},
+	} {
+		e := mustLoad(t, "load")
+		require.NoError(t, set(e, "workload="+tt.workload))
+		if tt.set != "" {
+			require.NoError(t, set(e, tt.set))
+		}
+		if tt.vary != "" {
+			require.NoError(t, vary(e, tt.vary))
+		}
+		m := mustExpand(t, e)
+		assert.Equal(t, tt.want, m.Variants[0].Config["clients"], name)
+		assert.Empty(t, m.Warnings.Strings(), name)
+	}
+}
+
 func TestInvalidWorkloads(t *testing.T) {
 	tooMany := filepath.Join(t.TempDir(), "properties")
 	require.NoError(t, os.WriteFile(tooMany, []byte("\nrecordcount=2000000000"), 0o600))

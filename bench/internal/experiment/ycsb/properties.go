@@ -20,7 +20,7 @@ var defaults = map[string]string{
 	"workload":       coreWorkloadClass,
 	"recordcount":    "",
 	"operationcount": "",
-	"threadcount":    "",
+	"threadcount":    "1",
 
 	"maxexecutiontime": "0",
 	"target":           "0",

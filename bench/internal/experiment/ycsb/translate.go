@@ -46,8 +46,10 @@ func Parse(text string) (*Workload, error) {
 	t.addKeys()
 	t.addValues()
 	t.addScans()
-	if p.has("threadcount") {
-		t.add("clients", p.integer("threadcount", 1), "threadcount")
+	if clients := p.integer("threadcount", 1); p.has("threadcount") {
+		t.add("clients", clients, "threadcount")
+	} else {
+		t.DefaultClients = int(clients)
 	}
 	t.addWarnings()
 	if err := p.err(); err != nil {

@@ -21,6 +21,9 @@ import (
 type Workload struct {
 	// Settings holds all settings that the workload determines. Their limits have not been checked.
 	Settings []Setting
+	// DefaultClients is the number of clients of a closed loop for which the user gives none. It is 0 if Settings
+	// has that number, or if the workload leaves it open.
+	DefaultClients int
 	// Warnings tell the user about properties that have been accepted although they have no effect.
 	Warnings warning.List
 }
@@ -57,9 +60,15 @@ func Names() []string { return slices.Sorted(maps.Keys(coreWorkloads)) }
 
 // Load returns the built-in workload with the given name, or else reads the property file at that
 // path. It fails if the file has a property that raftbench cannot honor.
+//
+// A built-in workload describes only the operations and the records, and leaves the number of clients open.
 func Load(name string) (*Workload, error) {
 	if lines, ok := coreWorkloads[name]; ok {
-		return Parse(coreRecords + "\n" + strings.Join(lines, "\n"))
+		w, err := Parse(coreRecords + "\n" + strings.Join(lines, "\n"))
+		if err == nil {
+			w.DefaultClients = 0
+		}
+		return w, err
 	}
 
 	text, err := textfile.ReadFile(name)
