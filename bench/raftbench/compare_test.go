@@ -83,11 +83,12 @@ func TestCompareIsAGate(t *testing.T) {
 	night("slower", 0.67, "0")
 	night("on-cpu", 0.67, "2")
 
+	const withoutCPU = "the time spent on links, disks and timers"
 	for _, tt := range []struct {
 		b, want string
 		code    int
 	}{
-		{b: "same", want: "PASSED: a loss of more than 10% is ruled out", code: exitDone},
+		{b: "same", want: "PASSED: a loss of more than 10% in " + withoutCPU + " is ruled out", code: exitDone},
 		{b: "slower", want: "REGRESSION: side=B lowers throughput by 33%", code: study.ExitRegression},
 		{b: "on-cpu", want: "INCONCLUSIVE: not comparable: these runs depend on the speed", code: study.ExitInconclusive},
 	} {
@@ -95,6 +96,7 @@ func TestCompareIsAGate(t *testing.T) {
 			code, stdout, stderr := raftbench(t.Context(), "compare", "monday", tt.b, "--max-regression", "10%",
 				"--format", format)
 			assert.Equal(t, tt.code, code, "%s as %s: %s", tt.b, format, stderr)
+			assert.Equal(t, tt.b != "on-cpu", strings.Contains(unwrap(stdout), withoutCPU), "%s as %s", tt.b, format)
 			if format != "csv" {
 				assert.Contains(t, strings.ReplaceAll(unwrap(stdout), "`", ""), tt.want, format)
 			}

@@ -24,12 +24,17 @@ type Gate struct {
 	Incomplete bool
 	// DependsOnMachine reports whether the load of the machine may have affected any variant.
 	DependsOnMachine bool
+	// Compared is [ComparedWithoutCPU] if that is all that some variants could differ in, and "" otherwise.
+	Compared string
 	// SlowStarts counts, over all loads, the freshly started clusters that were outliers. Like the
 	// geometric mean, it can fail a build but not pass it.
 	SlowStarts stats.OutlierCounts
 	// TooFewStarts reports whether some load had too few repetitions to rule out rare slow starts.
 	TooFewStarts bool
 }
+
+// ComparedWithoutCPU is what a gate compares if computing takes no time; see [results.Variant.HasFreeCPU].
+const ComparedWithoutCPU = "the time spent on links, disks and timers"
 
 // NeedsRepetitions reports whether the gate is still open and more repetitions could decide it.
 // They cannot if a row has a warning.

@@ -106,6 +106,7 @@ func csvColumns(rows []csvRow) []csvColumn {
 		columns = append(columns, csvMetricColumn(&results.Metrics[i]))
 	}
 	return slices.Concat(columns, csvComparisonColumns(), []csvColumn{
+		{heading: "compared", isOptional: true, cell: csvRow.comparedByGate},
 		{heading: "advice", isOptional: true, cell: csvRow.advice},
 		{heading: "deciding pair", isOptional: true, cell: csvRow.sideOfPair},
 		csvTextColumn("censored", csvRow.censoredMetrics),
@@ -276,3 +277,11 @@ var formulaStart = regexp.MustCompile(`(^|;)([\pZ"]*[-=+@])`)
 
 // csvText makes text from a run, which may be untrusted, a single line that is not a formula.
 func csvText(s string) string { return formulaStart.ReplaceAllString(printable.Line(s), "$1'$2") }
+
+// comparedByGate says what the verdict of a gate covers, unless that is everything.
+func (row csvRow) comparedByGate() string {
+	if gate := row.report.Answer.Gate; gate != nil && row.Variant.HasFreeCPU() {
+		return gate.Compared
+	}
+	return ""
+}

@@ -33,6 +33,7 @@ type jsonDocument struct {
 	Complete   bool              `json:"complete"`
 	Kind       results.RunKind   `json:"kind"`
 	Gate       answer.GateStatus `json:"gate,omitempty"`
+	Compared   string            `json:"compared,omitempty"` // see answer.Gate.Compared
 	Violations []string          `json:"violations"`
 	Failures   []string          `json:"failures"` // one line per variant that failed
 	// Accounts has one for each variant with events.
@@ -109,6 +110,7 @@ func newJSONDocument(r *report.Report) jsonDocument {
 	}
 	if gate := r.Answer.Gate; gate != nil {
 		out.Gate = gate.Status
+		out.Compared = gate.Compared
 		out.Loads = gate.Rows
 	}
 	for _, w := range r.Summary.Warnings {

@@ -97,7 +97,7 @@ func gateStats(r *report.Report, g *answer.Gate) doc.Stats {
 	status := doc.Stat{
 		Name:   "Regression gate",
 		Value:  phrase.Capitalize(string(g.Status)),
-		Detail: "allows a loss of " + humanize.Percent(g.MaxRegression),
+		Detail: phrase.Join(" in ", "allows a loss of "+humanize.Percent(g.MaxRegression), g.Compared),
 	}
 	var evidence doc.Stat
 	switch g.Status {
@@ -117,10 +117,21 @@ func gateStats(r *report.Report, g *answer.Gate) doc.Stats {
 	return doc.Stats{status, evidence}
 }
 
-// GateVerdict states the outcome of a regression gate. The text begins with PASSED, REGRESSION,
-// INCONCLUSIVE or NOT COMPARED.
+// GateVerdict states the outcome of a regression gate, and what it has left out. The text begins with PASSED,
+// REGRESSION, INCONCLUSIVE or NOT COMPARED.
 func GateVerdict(g *answer.Gate) string {
+	switch {
+	case g.Compared == "":
+		return gateOutcome(g)
+	case g.Status == answer.GatePassed: // its outcome says what was compared
+		return gateOutcome(g) + " With cores=0, CPU time is not compared."
+	}
+	return gateOutcome(g) + " With cores=0, the gate compares only " + g.Compared + "."
+}
+
+func gateOutcome(g *answer.Gate) string {
 	loss := "a loss of more than " + humanize.Percent(g.MaxRegression)
+	ruledOut := "PASSED: " + phrase.Join(" in ", loss, g.Compared) + " is ruled out."
 	row := decisiveRow(g)
 	switch {
 	case len(g.Violations) > 0:
@@ -131,9 +142,9 @@ func GateVerdict(g *answer.Gate) string {
 	case g.Status == answer.GateRegression:
 		return "REGRESSION: " + formatGateRow(row)
 	case g.Status == answer.GatePassed && g.TooFewStarts:
-		return "PASSED: " + loss + " is ruled out. Ruling out rare slow starts takes more repetitions."
+		return ruledOut + " Ruling out rare slow starts takes more repetitions."
 	case g.Status == answer.GatePassed:
-		return "PASSED: " + loss + " is ruled out."
+		return ruledOut
 	case g.Status == answer.GateNotCompared && row != nil:
 		return "NOT COMPARED: " + formatGateRow(row)
 	case row != nil:

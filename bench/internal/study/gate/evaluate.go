@@ -46,6 +46,9 @@ func (e *evaluator) evaluate() *answer.Gate {
 
 	g := &answer.Gate{MaxRegression: e.limit, Incomplete: !run.Complete}
 	g.DependsOnMachine = len(run.MachineDependentVariants()) > 0
+	if slices.ContainsFunc(variants, (*results.Variant).HasFreeCPU) {
+		g.Compared = answer.ComparedWithoutCPU
+	}
 	statuses := map[answer.GateStatus]bool{}
 	var loads []answer.Comparison // the rows, without those of single operation types
 	for _, variant := range variants {
