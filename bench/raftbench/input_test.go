@@ -150,3 +150,31 @@ func TestExperimentInAPipeIsRefused(t *testing.T) {
 	require.NoError(t, syscall.Mkfifo(path, 0o600))
 	assertRefused(t, "is a pipe", "run", path)
 }
+
+// An experiment, a preset or a workload may come from someone else, so none of its text may control the terminal.
+func TestControlCharactersOfFilesAreNotPrinted(t *testing.T) {
+	const (
+		escaped  = `\e[2J\a\x9b\u202e` // as YAML spells them
+		controls = "\x1b\a\u009b\u202e"
+	)
+	file := experimentFile(t, strings.ReplaceAll(`# `+"\u202e"+`
+name: text
+question: "Why@?"
+fixed: {topology: simulated, cores: 0, link-delay: 20ms, clients: 1}
+vary: {batching: [greedy, none]}
+labels: {batching=none: "label@"}
+reasons: [{use: {batching: greedy}, because: "Reason@."}]
+measure: {warmup: 50ms, duration: 200ms, repetitions: 1}`, "@", escaped))
+	preset := experimentFile(t, "# comment\u202e\nnodes: 3")
+	workload := experimentFile(t, "recordcount=2\nother"+controls+"=1")
+
+	for want, args := range map[string][]string{
+		"text: Why?[2J????": {"run", file, "--preset", preset, "--workload", workload, "--out", newRunPath(t)},
+		"# comment?":        {"show", preset},
+		"recordcount=????":  {"run", "--workload", experimentFile(t, "recordcount="+controls)},
+	} {
+		_, stdout, stderr := raftbench(t.Context(), args...)
+		assert.Contains(t, stdout+stderr, want)
+		assert.False(t, strings.ContainsAny(stdout+stderr, controls), "%v: %q", args, stdout+stderr)
+	}
+}

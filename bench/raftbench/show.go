@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -47,7 +48,7 @@ func newShowCommand(targets *driver.Registry) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			_, err = out.Write(source)
+			_, err = strings.NewReplacer("\r\n", "\n", "\r", "\n").WriteString(out, string(source))
 			return err
 		},
 	}

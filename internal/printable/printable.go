@@ -17,14 +17,21 @@ func isControl(r rune) bool { return unicode.In(r, unicode.Cc, unicode.Bidi_Cont
 // other control characters and invalid UTF-8 with question marks.
 func Line(s string) string {
 	return strings.Map(func(r rune) rune {
-		switch {
-		case r == '\n' || r == '\t' || r == '\r' || unicode.In(r, unicode.Zl, unicode.Zp):
-			return ' '
-		case isControl(r) || r == utf8.RuneError:
+		if r == utf8.RuneError {
 			return '?'
 		}
-		return r
+		return replaceControl(r)
 	}, s)
+}
+
+func replaceControl(r rune) rune {
+	switch {
+	case r == '\n' || r == '\t' || r == '\r' || unicode.In(r, unicode.Zl, unicode.Zp):
+		return ' '
+	case isControl(r):
+		return '?'
+	}
+	return r
 }
 
 // Text is like [Line], but keeps newlines.

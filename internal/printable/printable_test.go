@@ -2,6 +2,9 @@ package printable
 
 import (
 	"encoding/json"
+	"io"
+	"os"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -23,4 +26,23 @@ func TestJSONKeepsTheValue(t *testing.T) {
 	var decoded string
 	require.NoError(t, json.Unmarshal([]byte(escaped), &decoded))
 	assert.Equal(t, hostile, decoded)
+}
+
+func TestWriter(t *testing.T) {
+	const text = "a\tµs\x1b[2J\u009b\u202e\r\x9b\n"
+	var whole, byByte strings.Builder
+	n, err := io.WriteString(NewWriter(&whole), text)
+	require.NoError(t, err)
+	assert.Equal(t, len(text), n)
+	assert.Equal(t, "a\tµs?[2J?? \ufffd\n", whole.String())
+
+	w := NewWriter(&byByte)
+	for _, b := range []byte(text) {
+		_, err := w.Write([]byte{b})
+		require.NoError(t, err)
+	}
+	assert.Equal(t, whole.String(), byByte.String())
+
+	assert.Same(t, os.Stdout, File(NewWriter(os.Stdout)))
+	assert.Nil(t, File(w))
 }

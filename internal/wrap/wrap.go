@@ -7,17 +7,18 @@ package wrap
 import (
 	"fmt"
 	"io"
-	"os"
 	"regexp"
 	"strings"
 	"unicode/utf8"
 
 	"golang.org/x/term"
+
+	"raftlab/internal/printable"
 )
 
 // Width returns the width of the terminal that w writes to, or 0 if there is none or it has no size.
 func Width(w io.Writer) int {
-	if file, ok := w.(*os.File); ok {
+	if file := printable.File(w); file != nil {
 		if width, _, err := term.GetSize(int(file.Fd())); err == nil {
 			return width
 		}

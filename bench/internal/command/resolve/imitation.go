@@ -6,7 +6,6 @@ import (
 
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results/request"
-	"raftlab/internal/printable"
 	"raftlab/internal/xslices"
 	"raftlab/kv/setting"
 )
@@ -29,8 +28,7 @@ func RecoveryRefusal(req request.Request, m *experiment.Matrix) string {
 		}
 		text += "."
 	}
-	text += " To measure the recovery of raftkv with the same settings, run: " + AsRaftkv(req, m).String()
-	return printable.Line(text)
+	return text + " To measure the recovery of raftkv with the same settings, run: " + AsRaftkv(req, m).String()
 }
 
 // AsRaftkv returns a request with flags in place of the presets that imitate software, and of their options.
