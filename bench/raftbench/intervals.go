@@ -61,8 +61,11 @@ func (ip *intervalPrinter) printHeading(repetition int) {
 // formatInterval returns the row of an interval, without the percentiles that have too few samples.
 func formatInterval(iv *load.Interval) string {
 	milliseconds := func(latency time.Duration, isKnown bool) string {
-		if !isKnown {
+		switch {
+		case !isKnown:
 			return doc.Missing
+		case results.IsClamped(int64(latency)):
+			return fmt.Sprint("≥ ", load.MaxLatency.Milliseconds())
 		}
 		return fmt.Sprintf("%.2f", float64(latency)/float64(time.Millisecond))
 	}

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/analysis/answer"
-	"raftlab/bench/internal/analysis/answer/stage"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/warning"
 	"raftlab/bench/internal/stats"
@@ -94,16 +93,14 @@ func newSamples(run *results.Run, v *results.Variant, failed map[string]string) 
 	s.mergeHistograms()
 	s.Utilization, s.UtilizationIsOfCatchUp = medianUtilization(s.trials)
 	s.LimitsHit = limitsHit(s.trials)
-	for _, path := range stage.Paths {
-		s.estimateSlowest(path)
-	}
+	s.addAllStages()
 	return s
 }
 
 // addAttempt counts the failures of a trial, and takes its values unless a later attempt has superseded it.
 func (s *Samples) addAttempt(t *results.Trial, metrics []*results.Metric) {
 	s.Error = cmp.Or(s.Error, t.Problem)
-	s.Errors += t.Failed()
+	s.Errors += t.AllFailed()
 	s.NotDurable = s.NotDurable || t.Fsyncs.HasFailed()
 	if t.Outcome == results.OutcomeFailed || t.Outcome == results.OutcomeInvalid {
 		s.UnusableTrials++
@@ -181,7 +178,6 @@ func (s *Samples) addTrial(t *results.Trial, metrics []*results.Metric) {
 		}
 	}
 	s.addHalves(t)
-	s.addStages(t)
 	s.addNodeHistograms(t)
 }
 
@@ -236,10 +232,8 @@ func (s *Samples) errorRate(op string) float64 {
 		return float64(counts.Errors) / max(1, float64(counts.Errors+counts.Samples))
 	}
 	failed := 0.0
-	for _, n := range s.values[results.MetricFailedOps] {
-		if !math.IsNaN(n) {
-			failed += n
-		}
+	for _, t := range s.trials {
+		failed += float64(t.Failed())
 	}
 	return failed / max(1, failed+float64(s.Samples))
 }

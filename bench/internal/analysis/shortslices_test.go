@@ -118,3 +118,15 @@ func TestTrialsThatSayNothingAboutShortSlices(t *testing.T) {
 		assert.Equal(t, stats.Worse, compare(run, results.MetricBytesPerSecond).Verdict, name)
 	}
 }
+
+// The error rate remains that of the window, because only that has counted the operations that succeeded.
+func TestErrorsOfShortSlicesAreCounted(t *testing.T) {
+	run := runtest.EditTrials(runtest.OneLoad([]float64{1000, 1000}), "", func(trial *results.Trial) {
+		runtest.SetErrors(trial, 1000, 1)
+		trial.ShortSliceErrors = 20
+	})
+	v := runtest.Summarize(run).Variants[0]
+	assert.EqualValues(t, 42, v.Errors)
+	assert.InDelta(t, 21, v.Metrics[results.MetricFailedOps].Center, 1e-9)
+	assert.Nil(t, runtest.FirstResult(run).Rows[0].Problem)
+}

@@ -73,6 +73,19 @@ func divideLatency(p stage.Path, b *results.Breakdown, subset stage.Subset) (par
 	return append(parts, stage.Time{Stage: p.Remainder(), MeanNs: rest}), response
 }
 
+// addAllStages records the stages of the valid trials, unless the total that they divide is only a bound.
+func (s *Samples) addAllStages() {
+	if s.Latency != nil && results.IsClamped(s.Latency.MaxNs) {
+		return
+	}
+	for _, t := range s.trials {
+		s.addStages(t)
+	}
+	for _, path := range stage.Paths {
+		s.estimateSlowest(path)
+	}
+}
+
 // addStages records the stages of a trial. They are weighted by the requests that the clients have
 // timed, so that they add up to the mean of the merged histogram.
 func (s *Samples) addStages(t *results.Trial) {

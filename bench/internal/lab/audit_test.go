@@ -115,7 +115,7 @@ func TestAuditTrial(t *testing.T) {
 		"errors in short slices": {
 			seen:        results.Trial{NodeResult: results.NodeResult{Counters: map[string]uint64{}}},
 			shortErrors: 1,
-			want:        "operations failed in short slices, and are not included in the error count: a bug",
+			want:        `operations failed, for example with "a bug"`,
 		},
 	} {
 		tr := newTestTrial(newTestPlanner(t, ""), 0, 1)

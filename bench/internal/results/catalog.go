@@ -118,7 +118,7 @@ var overallMetrics = []Metric{
 		Name:  "errors",
 		Title: "operations that failed or got no response",
 		Unit:  UnitCount,
-		Rule:  perTrial(func(t *Trial) (float64, bool) { return float64(t.Failed()), true }),
+		Rule:  perTrial(func(t *Trial) (float64, bool) { return float64(t.AllFailed()), true }),
 	},
 	{
 		Key:          MetricLeaderCPU,

@@ -145,7 +145,7 @@ func (h *Histogram) Quantile(q float64) time.Duration {
 		count := float64(bucket.Count)
 		if rank <= count {
 			lower, upper := h.span(bucket)
-			return time.Duration(math.Ceil(lower+(upper-lower)*rank/count) - 1)
+			return time.Duration(min(int64(math.Ceil(lower+(upper-lower)*rank/count)-1), clampedLatencyNs))
 		}
 		rank -= count
 	}

@@ -1,15 +1,38 @@
 package results
 
-import "raftlab/bench/internal/load"
+import (
+	"strings"
+
+	"raftlab/bench/internal/load"
+)
 
 // FailedLatencyNs is the latency that a failed operation contributes to percentiles. It is the largest
 // that a histogram can hold. If failed operations were left out, a system could improve its
 // percentiles by giving up on slow operations.
 const FailedLatencyNs = int64(load.MaxLatency)
 
+// clampedLatencyNs is the value of a percentile that falls on an operation which has succeeded after more
+// time than a histogram can hold.
+const clampedLatencyNs = FailedLatencyNs - 1
+
 // IsClamped reports whether a latency from a histogram is at the end of its range, and is therefore
 // only a lower bound.
-func IsClamped(ns int64) bool { return ns >= int64(load.MaxLatency) }
+func IsClamped(ns int64) bool { return ns >= clampedLatencyNs }
+
+// HasClampedLatency reports whether an operation of one type, or of AllOperations, has succeeded after more time
+// than a histogram can hold. Their mean latency is then a lower bound.
+func (t *Trial) HasClampedLatency(op string) bool {
+	h := t.HistogramOf(op)
+	return h != nil && IsClamped(h.MaxNs)
+}
+
+// isClampedIn reports whether the end of a histogram's range makes a trial's value of the metric a lower bound.
+func (m *Metric) isClampedIn(t *Trial) bool {
+	value, _ := m.Value(t)
+	// A percentile that falls on a failure in this trial may fall on such a success among all trials.
+	includesSlowest := strings.HasSuffix(m.Key, meanLatencySuffix) || IsFailedLatency(m.Key, value)
+	return m.Quantile > 0 && int64(value) == clampedLatencyNs || includesSlowest && t.HasClampedLatency(m.Operation())
+}
 
 // Latency summarizes a latency histogram. Count and MeanNs cover only acknowledged operations,
 // whereas the percentiles also include failed ones, as FailedLatencyNs.
@@ -69,6 +92,11 @@ func responsePercentile(op string, quantile float64) Rule {
 		ns, ok := summary.atQuantile(quantile)
 		if !ok && h != nil {
 			ns, ok = int64(h.Quantile(quantile)), true
+		}
+		// The summary does not tell a success at the end of the range from a failure. Only an overrun exceeds that end.
+		hasSlowSuccess := h != nil && (IsClamped(h.MaxNs) || ns > FailedLatencyNs)
+		if hasSlowSuccess && int64(h.Quantile(quantile)) < FailedLatencyNs {
+			ns = min(ns, clampedLatencyNs)
 		}
 		acknowledged, failed := t.Counts(op)
 		return Sample{Value: float64(ns), Weight: float64(acknowledged + failed), Histogram: h}, ok

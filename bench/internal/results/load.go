@@ -107,8 +107,11 @@ func NewLoadResult(measured *load.Measurement) LoadResult {
 // HasThroughput reports whether OpsPerS and BytesPerS are known.
 func (r *LoadResult) HasThroughput() bool { return r.OpsPerS > 0 }
 
-// Failed returns the number of operations that returned an error or never finished.
+// Failed returns the number of operations in the window that returned an error or never finished.
 func (r *LoadResult) Failed() uint64 { return r.Errors + r.Unfinished }
+
+// AllFailed is like Failed, but includes the short slices, whose acknowledged operations are not in Operations.
+func (r *LoadResult) AllFailed() uint64 { return r.Failed() + r.ShortSliceErrors }
 
 // MinSeriesPoints is the number of intervals that a window needs to be charted over time.
 const MinSeriesPoints = 5

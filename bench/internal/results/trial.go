@@ -130,7 +130,8 @@ func (t *Trial) FilePrefix() string {
 
 // Censored reports whether the trial's value of a metric is only a bound.
 func (t *Trial) Censored(metric string) bool {
-	return slices.Contains(t.CensoredMetrics, metric) || t.FellBehind() && MetricByKey(metric).isResponseTime()
+	m := MetricByKey(metric)
+	return slices.Contains(t.CensoredMetrics, metric) || m.isResponseTime() && (t.FellBehind() || m.isClampedIn(t))
 }
 
 // Downgrade appends a problem to t.Problem and sets the outcome, unless it is already worse.

@@ -211,9 +211,7 @@ func (m measurement) latency() string {
 	for _, metric := range results.Percentiles(results.AllOperations) {
 		e := m.Metrics[metric.Key]
 		if results.IsFailedLatency(metric.Key, e.Center) { // and so have all higher ones
-			if m.Errors == 0 { // the histogram has ended
-				parts = append(parts, metric.Name+" "+phrase.Slowest(int64(e.Center)))
-			} else if metric.Quantile < 1 { // the slowest success stands in for the maximum
+			if metric.Quantile < 1 { // the slowest success stands in for the maximum
 				parts = append(parts, "too many errors for a "+metric.Name)
 			}
 			break

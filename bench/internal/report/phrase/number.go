@@ -52,7 +52,7 @@ func Estimate(m *results.Metric, e stats.Estimate) string {
 	return Value(m, e.Center)
 }
 
-// Slowest formats the largest latency of a histogram: "33 ms", or "at least 60 s" if it was clamped.
+// Slowest formats a latency from a histogram of successes: "33 ms", or "at least 60 s" if it was clamped.
 func Slowest(ns int64) string {
 	if results.IsClamped(ns) {
 		return "at least " + humanize.Latency(ns)

@@ -57,6 +57,9 @@ func Read(dir string) (*results.Run, error) {
 	if err := addBatches(run, batches); err != nil {
 		return nil, results.Usagef("%s: %w", batchesPath, err)
 	}
+	for i := range run.Trials {
+		run.Trials[i].Warnings.Upgrade()
+	}
 	if err := run.Validate(); err != nil {
 		return nil, results.Usagef("%s: %w", path, err)
 	}

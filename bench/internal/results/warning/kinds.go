@@ -31,9 +31,7 @@ const (
 	NoCounters         Kind = "no-counters"
 	NoFsyncs           Kind = "no-fsyncs"
 	Errors             Kind = "errors"
-	ShortSliceErrors   Kind = "short-slice-errors"
 	Unfinished         Kind = "unfinished"
-	ClampedLatency     Kind = "clamped-latency"
 	ShortWindow        Kind = "short-window"
 	NoThroughput       Kind = "no-throughput"
 	BudgetSpent        Kind = "budget-spent"
@@ -242,20 +240,10 @@ var wordings = []wording{
 	},
 	{
 		kind: Errors, // an error that does not come from gRPC has the code Unknown, which says nothing
-		fact: `operations failed{{if eq .codes "Unknown"}}{{with .example}}, for example with "{{.}}"{{end}}` +
+		fact: `operations failed{{if eq .codes "Unknown" ""}}{{with .example}}, for example with "{{.}}"{{end}}` +
 			"{{else}}: {{.codes}}{{with .example}}, such as {{.}}{{end}}{{end}}",
 	},
-	{
-		kind: ShortSliceErrors,
-		fact: "operations failed in short slices, and are not included in the error count: {{.example}}",
-	},
 	{kind: Unfinished, fact: "{{.operations}} still had no response {{.timeout}} after the window"},
-	{
-		kind: ClampedLatency,
-		fact: "operations succeeded after more than the {{.limit}} that a histogram can hold, so mean and maximum " +
-			"latencies are too low, and percentiles count those operations as failed",
-		remedy: "use fewer clients or a lower rate",
-	},
 	{
 		kind: InaccurateLatency,
 		fact: "the load generator lagged too much for accurate latencies; downtime is checked separately",

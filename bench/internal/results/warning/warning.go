@@ -165,6 +165,16 @@ func (l *List) Add(warnings ...Warning) {
 	*l = list
 }
 
+// Upgrade replaces the kinds that only earlier releases record. The figures of a report now say what these did.
+func (l *List) Upgrade() {
+	*l = slices.DeleteFunc(*l, func(w Warning) bool { return w.Kind == "clamped-latency" })
+	for i, w := range *l {
+		if w.Kind == "short-slice-errors" {
+			(*l)[i].Kind = Errors
+		}
+	}
+}
+
 // Has reports whether the list has a warning of the given kind.
 func (l List) Has(kind Kind) bool {
 	return slices.ContainsFunc(l, func(w Warning) bool { return w.Kind == kind })

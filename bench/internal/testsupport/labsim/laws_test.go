@@ -70,20 +70,20 @@ func TestLaws(t *testing.T) {
 	}
 }
 
-// Latencies beyond the range of a histogram break the laws, so the report has to admit to them.
-func TestClampedLatencyIsReported(t *testing.T) {
+// Latencies beyond the range of a histogram break the laws, so the report gives them as bounds.
+func TestClampedLatencyIsABound(t *testing.T) {
 	testutil.SkipIfShort(t)
 	reportOf := func(load string, wantCode int) string { // each waiting put adds a second to the latency
 		o := runCommand(t, groundTruth{Throughput: 1, Deterministic: true}, 1, "--set op=put --keys 2 --duration 15m "+load)
 		assert.Equal(t, wantCode, o.code, o.stderr)
 		return strings.Join(strings.Fields(o.stdout), " ")
 	}
-	const warning = "operations succeeded after more than the 60 s that a histogram can hold"
-	assert.Contains(t, reportOf("--clients 70", 0), warning)
-	assert.NotContains(t, reportOf("--clients 50", 0), warning)
+	const bound = "max at least 60 s"
+	assert.Contains(t, reportOf("--clients 70", 0), bound)
+	assert.NotContains(t, reportOf("--clients 50", 0), "at least")
 
 	overloaded := reportOf("--clients 4 --rate 1.5", 1)
-	assert.Contains(t, overloaded, warning)
+	assert.Contains(t, overloaded, bound)
 	assert.Contains(t, overloaded, "Latency p50 at least 60 s")
 }
 
@@ -162,7 +162,7 @@ func slowest(trial *results.Trial) float64 {
 // of every operation. An open loop times the operations that are due in the window, and its nodes others.
 func (c *lawChecker) isHealthyClosedLoop(trials []*results.Trial) bool {
 	lacksLatencies := slices.ContainsFunc(trials, func(t *results.Trial) bool {
-		return t.Failed() > 0 || t.Warnings.Has(warning.ClampedLatency)
+		return t.Failed() > 0 || t.HasClampedLatency(results.AllOperations)
 	})
 	return c.rate == 0 && len(c.events) == 0 && !lacksLatencies
 }
