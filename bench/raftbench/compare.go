@@ -5,6 +5,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/diff"
 	"raftlab/bench/internal/report/page"
@@ -12,7 +14,7 @@ import (
 	"raftlab/bench/internal/study/all"
 )
 
-func newCompareCommand() *cobra.Command {
+func newCompareCommand(targets *driver.Registry) *cobra.Command {
 	var format, out string
 	var limit regressionLimit
 	cmd := &cobra.Command{
@@ -33,7 +35,7 @@ func newCompareCommand() *cobra.Command {
 			if err := checkFormat(format, 1); err != nil {
 				return err
 			}
-			r, err := compareRuns(args, float64(limit))
+			r, err := compareRuns(args, float64(limit), targets)
 			if err != nil {
 				return err
 			}
@@ -51,12 +53,15 @@ func newCompareCommand() *cobra.Command {
 }
 
 // compareRuns returns the report of two named runs, as if one run had measured both.
-func compareRuns(names []string, maxRegression float64) (*report.Report, error) {
+func compareRuns(names []string, maxRegression float64, targets *driver.Registry) (*report.Report, error) {
 	var sides [2]diff.Side
 	for i, name := range names {
 		reports, joint, err := loadReports(name)
 		if err != nil {
 			return nil, err
+		}
+		for _, r := range reports {
+			experiment.AddGuarantees(r.Run, targets)
 		}
 		sides[i] = diff.Side{Dir: reports[0].Dir, Reports: reports}
 		if joint != nil {
@@ -65,7 +70,7 @@ func compareRuns(names []string, maxRegression float64) (*report.Report, error) 
 	}
 	c, err := diff.Match(sides[0], sides[1])
 	if err == nil && maxRegression > 0 {
-		err = c.CheckSameLoad()
+		err = c.CheckGate()
 	}
 	if err != nil {
 		return nil, err

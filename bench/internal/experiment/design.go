@@ -8,7 +8,6 @@ import (
 	"raftlab/bench/internal/experiment/design"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/param"
-	"raftlab/bench/internal/results/warning"
 	"raftlab/internal/xslices"
 )
 
@@ -38,12 +37,13 @@ func (m *Matrix) question() design.Question {
 
 // separateUnevenReads gives each target its own result if one of them gets ahead by not waiting for a quorum.
 func (m *Matrix) separateUnevenReads() {
-	skips := func(v Variant) bool { return arithmetic.ReadsSkipRoundTrip(v.spec) }
-	waits := func(v Variant) bool { return v.spec.Load.Reads() && arithmetic.ReadsAskQuorum(v.spec) && !skips(v) }
-	i, j := slices.IndexFunc(m.Variants, skips), slices.IndexFunc(m.Variants, waits)
-	if i >= 0 && j >= 0 && m.Variants[i].Target() != m.Variants[j].Target() {
+	var variants []*results.Variant
+	for i := range m.Variants {
+		variants = append(variants, &m.Variants[i].Variant)
+	}
+	if w, areUneven := results.UnevenReads(variants...); areUneven {
 		m.separatesTargets = true
-		m.Warnings.Add(warning.UnevenReads.New("target", m.Variants[i].Target(), "other", m.Variants[j].Target()))
+		m.Warnings.Add(w)
 	}
 }
 

@@ -17,12 +17,16 @@ func (v *Variant) Cores() []float64 {
 	if !v.IsSimulated() {
 		return nil
 	}
-	const maxNodes = 255 // a corrupt record must not exhaust the memory
 	var all []float64
-	for i := range uint64(min(max(1, param.Nodes.Of(v.Config)), maxNodes)) {
+	for i := range v.nodeCount() {
 		all = append(all, param.Cores.OfNode(v.Config, i+1))
 	}
 	return all
+}
+
+func (v *Variant) nodeCount() uint64 {
+	const maxNodes = 255 // a corrupt record must not exhaust the memory
+	return uint64(min(max(1, param.Nodes.Of(v.Config)), maxNodes))
 }
 
 // HasFreeCPU reports whether the variant is simulated, and computing takes no time on any of its nodes.

@@ -31,16 +31,9 @@ func auditReads(m *experiment.Matrix) warning.List {
 		if baselineVariant == nil || v.Role != results.RoleMeasured {
 			continue
 		}
-		own := v.Spec()
-		baseline := baselineVariant.Spec()
-		bothRead := own.Load.Reads() && baseline.Load.Reads()
-		areKnown := own.HasKnownConsistency() && baseline.HasKnownConsistency()
-		comparesStores := own.Driver.Name != baseline.Driver.Name && areKnown
-		if !bothRead || !comparesStores || own.Client.Read == baseline.Client.Read {
-			continue
+		if w, differs := results.OtherConsistency(&v.Variant, &baselineVariant.Variant); differs {
+			warnings.Add(w)
 		}
-		warnings.Add(warning.ReadConsistency.New("target", own.Driver.Name, "read", own.Client.Read,
-			"baseline", baseline.Driver.Name, "baseline_read", baseline.Client.Read))
 	}
 	return warnings
 }

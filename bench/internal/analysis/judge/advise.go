@@ -11,12 +11,7 @@ import (
 	"raftlab/bench/internal/results/param"
 	"raftlab/bench/internal/stats"
 	"raftlab/internal/xslices"
-	"raftlab/kv/setting"
 )
-
-// guaranteeAxes are the settings that change the store's guarantees or the faults it faces. Users
-// don't choose them by speed alone, so variants that differ in one of them never beat each other.
-var guaranteeAxes = param.WithRole(setting.RoleGuarantee, setting.RoleScenario)
 
 // advise judges the rows of a result whose variants are alternatives, and sets its best variant and its kind.
 // The rows must have their comparisons, and those that have failed their judgments.
@@ -120,11 +115,10 @@ func (j *judge) compareAll(r *answer.Result, ids []string) *contest {
 // or hardware or a load that each of them chooses.
 func (j *judge) hidesCost(v, w *analysis.Samples) bool {
 	info := &j.Run.Experiment
-	guarantees := slices.Concat(guaranteeAxes, info.GuaranteeAxes)
 	conditions := xslices.Filter(info.Axes, func(axis string) bool {
 		return param.IsWorkload(axis) && v.Variant.Params[axis] != "" && w.Variant.Params[axis] != ""
 	})
-	changes := results.ChangedAxes(slices.Concat(guarantees, conditions), &v.Variant, &w.Variant)
+	changes := results.ChangedAxes(slices.Concat(info.Guarantees(), conditions), &v.Variant, &w.Variant)
 	return slices.ContainsFunc(changes, func(axis string) bool {
 		return v.Variant.Field(axis).Guarantee() != w.Variant.Field(axis).Guarantee()
 	})

@@ -54,8 +54,22 @@ func (j *judge) decide() answer.Result {
 		r.Kind = answer.Described
 		r.Pair = decidingPair(j.Run, &r)
 		r.Attribution = j.attribute(&r)
+		if j.Run.Experiment.IsMerged {
+			j.markTradeOff(&r)
+		}
 	}
 	return r
+}
+
+// markTradeOff keeps the result of two runs from ranking them if they differ in a guarantee.
+func (j *judge) markTradeOff(r *answer.Result) {
+	if len(r.With(answer.Failed)) > 0 || len(j.working) < 2 || !j.hidesCost(j.working[0], j.working[1]) {
+		return
+	}
+	r.Kind = answer.TradeOff
+	for i := range r.Rows {
+		r.Rows[i].Judgment = undecided(answer.ReasonTradeOff)
+	}
 }
 
 // newResult returns a result whose rows have neither comparisons nor judgments.

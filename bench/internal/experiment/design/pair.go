@@ -1,6 +1,7 @@
 package design
 
 import (
+	"maps"
 	"slices"
 
 	"raftlab/bench/internal/results"
@@ -93,4 +94,15 @@ func OfPair(kind results.RunKind, goal results.Goal, p results.Pair) results.Gro
 		Pairs:      []results.Pair{p},
 		Goal:       goal,
 	}
+}
+
+// Separate gives each variant of a group a group of its own, with its value of an axis as a further condition.
+func Separate(g results.Group, variants []*results.Variant, axis string) []results.Group {
+	var groups []results.Group
+	for _, v := range variants {
+		conditions := maps.Clone(g.Conditions)
+		conditions[axis] = v.ValueOf(axis)
+		groups = append(groups, results.Group{Conditions: conditions, Variants: []string{v.ID}, Baseline: v.ID, Goal: g.Goal})
+	}
+	return groups
 }

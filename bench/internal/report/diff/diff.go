@@ -43,6 +43,8 @@ func (s Side) isOverview() bool { return s.Dir != s.Reports[0].Dir }
 type Comparison struct {
 	sides [2]Side
 	pairs []pair // in the order of A
+	// refusal says why some further variants are not paired, although they have counterparts. It may be empty.
+	refusal string
 }
 
 // Match finds the variants that a and b have in common. The error is a *results.UsageError, unless there are some,
@@ -56,19 +58,29 @@ func Match(a, b Side) (*Comparison, error) {
 	if err != nil {
 		return nil, err
 	}
+	pairs, refusal := withLikeFsyncs(sides, pairs)
+	if len(pairs) == 0 {
+		return nil, results.Usagef("%s", refusal)
+	}
 	if !slices.ContainsFunc(pairs, pair.worked) {
 		i := slices.IndexFunc(pairs[0].variants[:], func(v variant) bool { return !v.Worked() })
 		reason, _, _ := strings.Cut(pairs[0].variants[i].Error, "\n")
 		return nil, errors.New(phrase.Join(": ", "no variant has a result in both runs",
 			sides[i].Dir+" has no valid trial", reason))
 	}
-	return &Comparison{sides: sides, pairs: pairs}, nil
+	return &Comparison{sides: sides, pairs: pairs, refusal: refusal}, nil
 }
 
-// CheckSameLoad returns a *results.UsageError if the clients or the events of some pair differ. A gate would take a
-// heavier load for a gain. Other hardware is a change that it can judge.
-func (c *Comparison) CheckSameLoad() error {
+// CheckGate returns a *results.UsageError if a gate cannot judge some pair. It would take a heavier load for a gain,
+// so the clients and the events must be the same. Other hardware is a change that it can judge.
+func (c *Comparison) CheckGate() error {
+	if c.refusal != "" {
+		return results.Usagef("%s", c.refusal)
+	}
 	for _, p := range c.pairs {
+		if w, areUneven := results.UnevenReads(p.records()); areUneven {
+			return results.Usagef("--max-regression has nothing to compare: %s", w)
+		}
 		loads := xslices.Filter(p.settings, func(d difference) bool {
 			return isCondition(d.name) && !slices.Contains(param.Hardware, setting.NameOf(d.name))
 		})

@@ -307,13 +307,13 @@ func TestGateDoesNotPassALoadThatBLacks(t *testing.T) {
 func TestGateRequiresTheSameLoad(t *testing.T) {
 	c, err := Match(side("a", simulatedRun(4)), side("b", simulatedRun(16)))
 	require.NoError(t, err)
-	require.ErrorContains(t, c.CheckSameLoad(), "differ in clients (4 → 16)")
+	require.ErrorContains(t, c.CheckGate(), "differ in clients (4 → 16)")
 
 	slowDisk := simulatedRun(4)
 	slowDisk.Variants[0].Config["disk-delay"] = "3ms"
 	c, err = Match(side("a", simulatedRun(4)), side("b", slowDisk))
 	require.NoError(t, err)
-	require.NoError(t, c.CheckSameLoad())
+	require.NoError(t, c.CheckGate())
 	assert.NotContains(t, text(t, side("a", simulatedRun(4)), side("b", slowDisk)), "by default")
 }
 
@@ -328,4 +328,77 @@ func TestGateFailsOnALongerDowntime(t *testing.T) {
 	r := compare(t, withDowntime(60e6), withDowntime(300e6), 0.1)
 	assert.Contains(t, r.Findings.Verdict, "REGRESSION: side=B raises downtime 5.0x")
 	assert.Equal(t, "regression (downtime 5.0x)", r.Findings.Tables[0].Rows[1].Verdict)
+}
+
+// withSettings returns a side that has a simulated run of three nodes, with some settings such as "storage=wal".
+func withSettings(dir, settings string) Side {
+	run := simulatedRun(4)
+	for _, field := range strings.Fields("nodes=3 " + settings) {
+		name, value, _ := strings.Cut(field, "=")
+		run.Variants[0].Config[name] = value
+	}
+	return side(dir, run)
+}
+
+func TestConstantFsyncsAreNotPairedWithVaryingOnes(t *testing.T) {
+	const (
+		constant = "storage=wal disk-delay=2ms disk-delay-p99=0s"
+		varying  = "storage=wal disk-delay=2ms disk-delay-p99=4ms"
+	)
+	for _, tt := range []struct{ a, b, want string }{
+		{a: constant, b: varying, want: "node 1 are constant in a and vary in b"},
+		{a: varying, b: constant, want: "record b again with varying fsyncs, which are the default, or a with"},
+		{a: varying, b: varying + " disk-delay@3=4ms", want: "node 3 are constant in b and vary in a"},
+		{a: constant, b: constant + " disk-delay-p99@2=9ms", want: "node 2 are constant in a and vary in b"},
+		{a: constant, b: constant + " disk-delay-p99=2ms"},
+		{a: varying, b: varying + " disk-delay=3ms disk-delay-p99=6ms"},
+		{a: varying, b: constant + " disk-delay=0s"},
+		{a: varying, b: constant + " storage=memory"},
+	} {
+		_, err := Match(withSettings("a", tt.a), withSettings("b", tt.b))
+		if tt.want == "" {
+			assert.NoError(t, err, tt)
+		} else {
+			assert.ErrorContains(t, err, tt.want, tt)
+		}
+	}
+}
+
+func TestGateDoesNotPassOnTheVariantsWithoutFsyncs(t *testing.T) {
+	withTail := func(dir, p99 string) Side {
+		run := simulatedRun(1, 16)
+		maps.Copy(run.Variants[1].Config, map[string]string{"storage": "wal", "disk-delay": "2ms", "disk-delay-p99": p99})
+		return side(dir, run)
+	}
+	a, b := withTail("a", "0s"), withTail("b", "4ms")
+	assert.Contains(t, text(t, a, b), "Some variants are not compared: the fsyncs of node 1 are constant in a")
+	c, err := Match(a, b)
+	require.NoError(t, err)
+	assert.Len(t, c.pairs, 1)
+	assert.ErrorContains(t, c.CheckGate(), "--disk-delay-p99 0")
+}
+
+func TestAnotherGuaranteeIsATradeOff(t *testing.T) {
+	for _, tt := range []struct {
+		a, b string
+		want answer.Kind
+	}{
+		{a: "read=linearizable", b: "read=stale", want: answer.TradeOff},
+		{a: "sync=batched", b: "sync=never", want: answer.TradeOff},
+		{a: "read=linearizable", b: "read=follower", want: answer.Described},
+		{a: "batching=greedy", b: "batching=none", want: answer.Described},
+	} {
+		r := compare(t, withSettings("a", tt.a), withSettings("b", tt.b), 0)
+		assert.Equal(t, tt.want, r.Answer.Results[0].Kind, tt.b)
+		if tt.want == answer.TradeOff {
+			assert.Contains(t, r.Conclusions()[0].Text, tt.b)
+		}
+	}
+}
+
+func TestStoresWithOtherConsistencyGetAWarning(t *testing.T) {
+	a, b := withSettings("a", "target=raftkv"), withSettings("b", "target=mine")
+	a.Reports[0].Run.Variants[0].Gets.Read = "linearizable"
+	b.Reports[0].Run.Variants[0].Gets.Read = "stale"
+	assert.True(t, compare(t, a, b, 0).Summary.Warnings.Has(warning.ReadConsistency))
 }

@@ -129,6 +129,9 @@ func (c *Comparison) differencesSection() doc.Section {
 				fmt.Sprintf("Only %s has measured %s.", label, humanize.ShortList(names, phrase.MaxNamed)))
 		}
 	}
+	if c.refusal != "" {
+		table.Notes = append(table.Notes, "Some variants are not compared: "+c.refusal+".")
+	}
 	if table.Notes == nil && len(common) == 0 {
 		table.Notes = []string{"The recorded settings, options, build and machine are the same."}
 	}

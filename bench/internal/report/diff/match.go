@@ -2,6 +2,7 @@ package diff
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -81,6 +82,25 @@ type pair struct {
 }
 
 func (p pair) worked() bool { return p.variants[0].Worked() && p.variants[1].Worked() }
+
+// records returns the variants of A and B as their runs have them.
+func (p pair) records() (a, b *results.Variant) {
+	record := func(v variant) *results.Variant { return v.report.Run.Variant(v.Variant.ID) }
+	return record(p.variants[0]), record(p.variants[1])
+}
+
+// guarantees returns the settings in which the variants differ, and which nobody chooses by speed alone.
+func (p pair) guarantees() []string {
+	a, b := p.variants[0].report.Run, p.variants[1].report.Run
+	all := slices.Concat(a.Experiment.Guarantees(), b.Experiment.Guarantees())
+	var names []string
+	for _, d := range p.settings {
+		if slices.Contains(all, d.name) {
+			names = append(names, d.name)
+		}
+	}
+	return names
+}
 
 // axes returns the settings that either run varies.
 func (p pair) axes() []string {
@@ -210,4 +230,28 @@ func match(sides [2]Side) ([]pair, error) {
 		return nil, results.Usagef("%s and %s have no variant in common%s", sides[0].Dir, sides[1].Dir, hint)
 	}
 	return ordered, nil
+}
+
+// withLikeFsyncs removes the pairs in which a node's fsyncs are constant on one side and vary on the other, and says
+// what to do about them. That difference alone can reverse a result, and hide what else has changed.
+func withLikeFsyncs(sides [2]Side, pairs []pair) (like []pair, refusal string) {
+	like = slices.DeleteFunc(pairs, func(p pair) bool {
+		a, b := p.records()
+		inA, inB := a.Fsyncs(), b.Fsyncs()
+		for i := range min(len(inA), len(inB)) {
+			if inA[i] == inB[i] || inA[i] == results.NoEmulatedFsyncs || inB[i] == results.NoEmulatedFsyncs {
+				continue
+			}
+			constant, varying := sides[0].Dir, sides[1].Dir
+			if inB[i] == results.ConstantFsyncs {
+				constant, varying = varying, constant
+			}
+			refusal = fmt.Sprintf("the fsyncs of node %d are constant in %s and vary in %s, which alone can reverse a "+
+				"result; record %[2]s again with varying fsyncs, which are the default, or %[3]s with --disk-delay-p99 0",
+				i+1, constant, varying)
+			return true
+		}
+		return false
+	})
+	return like, refusal
 }

@@ -100,12 +100,18 @@ func (c *Comparison) addPair(run *results.Run, p pair) {
 			group.Conditions[axis] = params[axis]
 		}
 	}
+	guarantees := p.guarantees() // a conclusion must name them
+	axes = append(axes, xslices.Without(guarantees, axes...)...)
 	run.Experiment.Axes = append(run.Experiment.Axes, xslices.Without(axes, run.Experiment.Axes...)...)
+	run.Experiment.GuaranteeAxes = append(run.Experiment.GuaranteeAxes, guarantees...)
 
 	for side, source := range p.variants {
 		v := source.Variant
 		v.ID, v.Baseline, v.Change = group.Variants[side], side == 0, nil
 		v.Params = maps.Clone(group.Conditions)
+		for _, name := range guarantees {
+			v.Params[name] = v.Setting(name)
+		}
 		v.Params[sideAxis] = labels[side]
 		v.Name = v.NewName(append(slices.Clone(axes), sideAxis))
 		run.Variants = append(run.Variants, v)
@@ -125,5 +131,15 @@ func (c *Comparison) addPair(run *results.Run, p pair) {
 			}
 		}
 	}
-	run.Design.Groups = append(run.Design.Groups, group)
+
+	a, b := p.records()
+	if w, differs := results.OtherConsistency(b, a); differs {
+		run.Warnings.Add(w)
+	}
+	if w, areUneven := results.UnevenReads(a, b); areUneven {
+		run.Warnings.Add(w)
+		run.Design.Groups = append(run.Design.Groups, design.Separate(group, run.VariantsOf(&group), sideAxis)...)
+	} else {
+		run.Design.Groups = append(run.Design.Groups, group)
+	}
 }
