@@ -2,11 +2,14 @@ package raftbench
 
 import (
 	"archive/zip"
+	"bytes"
 	"encoding/json"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -14,6 +17,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/command/resolve"
 	"raftlab/bench/internal/command/view"
 	"raftlab/bench/internal/experiment"
@@ -21,6 +25,11 @@ import (
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/recording"
 	"raftlab/bench/internal/results/rundir"
+	"raftlab/bench/internal/results/warning"
+	"raftlab/bench/internal/study"
+	"raftlab/bench/internal/study/all"
+	"raftlab/bench/internal/testsupport/runtest"
+	"raftlab/bench/target"
 )
 
 // chdirToStoredFiles changes to a copy of what a user of release 0.10.0 has stored: a preset, an experiment, and in
@@ -32,6 +41,17 @@ func chdirToStoredFiles(t *testing.T) (runs []string) {
 	runs, err := rundir.List(runsRoot)
 	require.NoError(t, err)
 	require.Len(t, runs, 14)
+	return runs
+}
+
+// chdirToRelease11 is like chdirToStoredFiles for release 0.11.0. Its preset names a library as its target, and its
+// experiment has the keys that were new. Its runs include one that was killed, and some with an account of events.
+func chdirToRelease11(t *testing.T) (runs []string) {
+	t.Helper()
+	chdirToArchive(t, "testdata/release-0.11.0.zip")
+	runs, err := rundir.List(runsRoot)
+	require.NoError(t, err)
+	require.Len(t, runs, 8)
 	return runs
 }
 
@@ -113,6 +133,111 @@ func TestStoredKilledRunKeepsItsTrials(t *testing.T) {
 	assertKeeps(t, "trials", stored["trials"], asJSON(t, run.Trials))
 }
 
+func TestRunsOfRelease11OpenWhole(t *testing.T) {
+	for _, dir := range chdirToRelease11(t) {
+		stored := readJSON[map[string]any](t, filepath.Join(dir, rundir.RunFile))
+		delete(stored, "schema")
+		switch filepath.Base(dir) {
+		case "killed":
+			batches, err := os.ReadFile(filepath.Join(dir, rundir.BatchesFile))
+			require.NoError(t, err)
+			var trials []any
+			for line := range bytes.Lines(batches) {
+				var batch struct{ Trials []any }
+				require.NoError(t, json.Unmarshal(line, &batch))
+				trials = append(trials, batch.Trials...)
+			}
+			require.Len(t, trials, 3)
+			stored["trials"], stored["trials_completed"] = trials, 3.0
+		case "clamped": // see TestStoredWarningsAboutWrongFigures
+			delete(stored["trials"].([]any)[0].(map[string]any), "warnings")
+		}
+		assertKeeps(t, dir, stored, asJSON(t, readRun(t, dir)))
+
+		for format := range reportWriters {
+			code, stdout, stderr := raftbench(t.Context(), "report", dir, "--format", format)
+			assert.Equal(t, exitDone, code, "%s as %s: %s", dir, format, stderr)
+			assert.NotEmpty(t, stdout, "%s as %s", dir, format)
+		}
+	}
+	assertKeepVerdicts(t, "comparison", "account", "explanation", "kept", "clamped")
+
+	_, stdout, _ := raftbench(t.Context(), "report", "account")
+	assert.Contains(t, unwrap(stdout), "node 1, the leader, was killed")
+	assert.Contains(t, unwrap(stdout), "the leader began to send to node 1 waited 2.16 s")
+}
+
+// Release 0.11.0 recorded a warning for each of these, and reported them wrongly.
+func TestStoredWarningsAboutWrongFigures(t *testing.T) {
+	chdirToRelease11(t)
+	_, stdout, _ := raftbench(t.Context(), "report", "clamped")
+	assert.Contains(t, unwrap(stdout), "put 4.42 0 at least 60 s at least 60 s at least 60 s")
+	assert.NotContains(t, stdout, "clamped-latency")
+	_, stdout, _ = raftbench(t.Context(), "report", "clamped", "--format", "json")
+	var got answer.Summary
+	require.NoError(t, json.Unmarshal([]byte(stdout), &got))
+	assert.True(t, got.Variants[0].Metrics["put-mean-latency-ns"].Censored)
+	assert.False(t, got.Variants[0].Metrics["get-mean-latency-ns"].Censored)
+
+	run := readRun(t, filepath.Join(runsRoot, "kept"))
+	run.Trials[0].ShortSliceErrors = 7
+	run.Trials[0].Warnings.Add(warning.Kind("short-slice-errors").New(warning.Example, "a bug"))
+	runtest.Save(t, "short", run)
+	_, stdout, _ = raftbench(t.Context(), "report", "short")
+	assert.Contains(t, unwrap(stdout), "(7 errors)")
+	assert.Contains(t, unwrap(stdout), `operations failed, for example with "a bug"`)
+}
+
+// Release 0.11.0 did not record how a target reads. A later run does, so that even a program without that target knows.
+func TestCompareDoesNotRankGetsThatSkipTheRoundTrip(t *testing.T) {
+	chdirToRelease11(t)
+	code, _, stderr := raftbench(t.Context(), strings.Fields("run --preset hashicorp-raft --cores 0 --keys 10 --op get "+
+		"-c 4 --link-delay 20ms --disk-delay-p99 0 -d 300ms --warmup 100ms --out later")...)
+	require.Equal(t, exitDone, code, stderr)
+
+	const reason = "hashicorp is not ranked against raftkv"
+	for other, systems := range map[string][]target.System{"gets-hashicorp": libraries, "later": nil} {
+		var stdout, stderr strings.Builder
+		args := []string{"raftbench", "compare", "gets-raftkv", other}
+		require.Equal(t, exitDone, Run(t.Context(), args, &stdout, &stderr, systems...), stderr.String())
+		assert.Contains(t, unwrap(stdout.String()), reason, other)
+		assert.NotContains(t, stdout.String(), "baseline", other)
+
+		assert.Equal(t, exitUsage, Run(t.Context(), append(args, "--max-regression=10%"), &stdout, &stderr, systems...))
+		assert.Contains(t, stderr.String(), reason, other)
+	}
+}
+
+func TestCompareKnowsTheGuaranteesOfALibrary(t *testing.T) {
+	chdirToRelease11(t)
+	run := readRun(t, filepath.Join(runsRoot, "kept"))
+	run.Variants[0].Config["ElectionTick"] = "50"
+	runtest.Save(t, "patient", run)
+	_, stdout, stderr := raftbench(t.Context(), "compare", "kept", "patient")
+	assert.Contains(t, unwrap(stdout), "with ElectionTick=50", stderr)
+}
+
+// The fsyncs of release 0.11.0 were constant by default, and the commands of its runs must keep them so.
+func TestStoredRunKeepsItsConstantFsyncs(t *testing.T) {
+	for _, dir := range chdirToRelease11(t) {
+		_, stdout, _ := raftbench(t.Context(), "report", dir, "--format", "markdown")
+		commands := regexp.MustCompile("`raftbench run .*`").FindAllString(stdout, -1)
+		assert.NotEmpty(t, commands, dir)
+		for _, command := range commands {
+			assert.Contains(t, command, " --disk-delay-p99 0", dir)
+		}
+	}
+
+	const kept = "run --preset etcd-raft --cores 0 --keys 10 -c 4 --disk-delay 10ms -d 500ms --warmup 100ms --repetitions 4"
+	for p99, want := range map[string]int{"0": exitDone, "20ms": exitUsage} {
+		code, _, stderr := raftbench(t.Context(), strings.Fields(kept+" --out "+p99+" --disk-delay-p99 "+p99)...)
+		require.Equal(t, exitDone, code, stderr)
+		code, _, stderr = raftbench(t.Context(), "compare", "kept", p99, "--max-regression", "30%")
+		assert.Equal(t, want, code, stderr)
+		assert.Equal(t, want == exitUsage, strings.Contains(stderr, "with --disk-delay-p99 0"), stderr)
+	}
+}
+
 // verdicts is the part of results.json that depends neither on wording nor on how figures are shown.
 type verdicts struct {
 	Kind, Gate string
@@ -131,7 +256,12 @@ type verdicts struct {
 
 func TestStoredRunsKeepTheirVerdicts(t *testing.T) {
 	chdirToStoredFiles(t)
-	for _, name := range []string{"load", "events", "mix", "large", "comparison", "rate-curve", "gate", "explanation"} {
+	assertKeepVerdicts(t, "load", "events", "mix", "large", "comparison", "rate-curve", "gate", "explanation")
+}
+
+func assertKeepVerdicts(t *testing.T, names ...string) {
+	t.Helper()
+	for _, name := range names {
 		code, stdout, stderr := raftbench(t.Context(), "report", name, "--format", "json")
 		require.Equal(t, exitDone, code, stderr)
 		var got verdicts
@@ -165,24 +295,44 @@ func TestCommandsOpenStoredRuns(t *testing.T) {
 	assert.Len(t, reports, 6, "the overview has lost a part")
 }
 
-// The stored comparison was recorded from the stored experiment and preset.
+// The stored comparison was recorded from the stored experiment and preset. The command in its report repeats it.
 func TestStoredExperimentAndPresetKeepTheirMeaning(t *testing.T) {
-	chdirToStoredFiles(t)
-	stored, err := rundir.Read(filepath.Join(runsRoot, "comparison"))
-	require.NoError(t, err)
+	for release, chdir := range map[string]func(*testing.T) []string{
+		"0.10.0": chdirToStoredFiles,
+		"0.11.0": chdirToRelease11,
+	} {
+		t.Run(release, func(t *testing.T) {
+			chdir(t)
+			reports, _, err := loadReports("comparison")
+			require.NoError(t, err)
+			stored := reports[0].Run
 
-	targets := experiment.NewRegistry()
-	preset, err := experiment.LoadPreset("preset.yaml", targets)
-	require.NoError(t, err)
-	assert.Equal(t, stored.Request.Presets[0], preset.Preset)
+			targets := experiment.NewRegistry()
+			for _, system := range libraries {
+				require.NoError(t, targets.AddSystem(system))
+			}
+			preset, err := experiment.LoadPreset("preset.yaml", targets)
+			require.NoError(t, err)
+			request := stored.Request
+			request.Presets = slices.Clone(request.Presets)
+			request.Presets[0] = preset.Preset
+			assert.Equal(t, stored.Request.Presets, resolve.WithOwnNames(request, targets).Presets)
 
-	e, m, err := resolve.Request(stored.Request, targets)
-	require.NoError(t, err)
-	assert.Equal(t, stored.Design, m.Design)
-	assert.Equal(t, stored.Experiment.Explicit, e.Explicit())
-	assertKeeps(t, "variants", asJSON(t, stored.Variants), asJSON(t, m.Variants))
-	assert.Equal(t, stored.Experiment.DurationS, e.Measure.Duration.Seconds())
-	assert.Equal(t, stored.Experiment.Repetitions, e.Measure.Repetitions)
+			e, m, err := resolve.Request(request, targets)
+			require.NoError(t, err)
+			assert.Equal(t, stored.Design, m.Design)
+			explicit := maps.Clone(stored.Experiment.Explicit)
+			explicit["disk-delay-p99"] = "0s"
+			assert.Equal(t, explicit, e.Explicit())
+			assertKeeps(t, "variants", asJSON(t, stored.Variants), asJSON(t, m.Variants))
+			assert.Equal(t, stored.Experiment.Repetitions, e.Measure.Repetitions)
+
+			runner := study.NewRunner(all.For(stored), study.NewRun(e, m), e, m)
+			assert.Equal(t, stored.Experiment.DurationS, runner.Plan().Options.Duration.Seconds())
+			assert.Equal(t, stored.Experiment.Columns, runner.Run.Experiment.Columns)
+			assert.Equal(t, asJSON(t, stored.Experiment.Reasons), asJSON(t, runner.Run.Experiment.Reasons))
+		})
+	}
 }
 
 // The settings are the same, but the load is not.
