@@ -24,7 +24,7 @@ func TestRandomMistakes(t *testing.T) {
 	}
 	var total splitCounts
 	ranAll := testutil.ForSeeds(t, testutil.SeedsFrom(1, count), 1000, func(t *testing.T, seed uint64) {
-		atSite(t, func(t *testing.T, s *site) {
+		atSite(t, func(_ *testing.T, s *site) {
 			makeMistakes(&splitWatcher{site: s, counts: &total, watched: map[*run]*watchedRun{}}, seed)
 		})
 	})

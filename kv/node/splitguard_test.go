@@ -307,7 +307,7 @@ func TestChangedJoinMustRespond(t *testing.T) {
 }
 
 func TestClusterGrowsWithALongerJoin(t *testing.T) {
-	atSite(t, func(t *testing.T, s *site) {
+	atSite(t, func(_ *testing.T, s *site) {
 		id := s.form(home, []uint64{1}, 1)
 		for _, host := range []uint64{1, 2, 3} {
 			s.start(host, home, 1, 2, 3)
