@@ -228,7 +228,8 @@ func TestStoredRunKeepsItsConstantFsyncs(t *testing.T) {
 		}
 	}
 
-	const kept = "run --preset etcd-raft --cores 0 --keys 10 -c 4 --disk-delay 10ms -d 500ms --warmup 100ms --repetitions 4"
+	const kept = "run --preset etcd-raft --cores 0 --keys 10 -c 4 --disk-delay 10ms " +
+		"-d 500ms --warmup 100ms --repetitions 4"
 	for p99, want := range map[string]int{"0": exitDone, "20ms": exitUsage} {
 		code, _, stderr := raftbench(t.Context(), strings.Fields(kept+" --out "+p99+" --disk-delay-p99 "+p99)...)
 		require.Equal(t, exitDone, code, stderr)

@@ -333,7 +333,7 @@ func TestGateFailsOnALongerDowntime(t *testing.T) {
 // withSettings returns a side that has a simulated run of three nodes, with some settings such as "storage=wal".
 func withSettings(dir, settings string) Side {
 	run := simulatedRun(4)
-	for _, field := range strings.Fields("nodes=3 " + settings) {
+	for field := range strings.FieldsSeq("nodes=3 " + settings) {
 		name, value, _ := strings.Cut(field, "=")
 		run.Variants[0].Config[name] = value
 	}

@@ -21,7 +21,6 @@ import (
 	"raftlab/bench/internal/analysis/answer/stage"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/rundir"
-	"raftlab/bench/internal/results/warning"
 	"raftlab/bench/raftbench"
 	"raftlab/internal/testutil"
 	"raftlab/internal/xslices"
