@@ -25,6 +25,27 @@ func (s *Samples) countOperations(t *results.Trial) {
 	}
 }
 
+// findOverloads returns the value for [answer.VariantSummary.Overloads].
+func (s *Samples) findOverloads() []answer.Overload {
+	var found []answer.Overload
+	for _, op := range append([]string{results.AllOperations}, s.Variant.OperationTypes()...) {
+		behind := xslices.Filter(s.trials, func(t *results.Trial) bool { return t.Overloads[op].OfferedPerS > 0 })
+		if len(behind) == 0 || op == results.AllOperations && !s.recurs(len(behind)) {
+			continue
+		}
+		mean := answer.Overload{Operation: op}
+		mean.OfferedPerS = behind[0].Overloads[op].OfferedPerS
+		for _, t := range behind {
+			mean.ServedPerS += t.Overloads[op].ServedPerS / float64(len(behind))
+		}
+		found = append(found, mean)
+		if op == results.AllOperations {
+			break
+		}
+	}
+	return found
+}
+
 // isReported reports whether a metric belongs in a variant's summary. If the load has only one
 // operation type, the per-type metrics would just repeat the overall ones.
 func isReported(run *results.Run, v *results.Variant, m *results.Metric) bool {

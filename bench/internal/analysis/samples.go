@@ -211,6 +211,9 @@ func (s *Samples) judgeRate() {
 	s.Overloaded = s.recurs(s.OverloadedTrials)
 	s.OutOfClients = s.recurs(outOfClients)
 	s.Inconclusive = s.Trials > 0 && !s.MissesRate() && !s.recurs(sustained)
+	if s.MissesRate() {
+		s.Overloads = s.findOverloads()
+	}
 }
 
 // LacksByOverload reports whether the variant has no value to compare for a metric, because it does not keep

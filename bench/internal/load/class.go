@@ -81,6 +81,9 @@ func (c *Config) classShares() [numClasses]float64 {
 	}
 }
 
+// Has reports whether the load includes operations of a class.
+func (c *Config) Has(class Class) bool { return c.classShares()[class] > 0 }
+
 // A typeShare is a type of operation, as the class of its small values, with its fraction of the operations.
 type typeShare struct {
 	class Class

@@ -65,6 +65,8 @@ type Measurement struct {
 	// Overloaded reports that an open loop offered more than the target could serve; see "Overload" in the
 	// package comment.
 	Overloaded bool
+	// Overloads has the classes that fell behind. It is empty if the target has served too few operations to tell.
+	Overloads map[Class]Overload
 	// Inconclusive reports that an open loop was not overloaded, but has not shown that the target sustains its
 	// rate either.
 	Inconclusive bool
@@ -207,7 +209,7 @@ func (r *Measurement) missesSizeMix() bool {
 	const maxSizeFactor = 1.25
 	c := &r.Plan.Config
 	offered := float64(r.Operations + r.Errors + r.Unfinished + r.Backlog)
-	keptUp := c.isOpenLoop() && rateTolerance*r.operationsDone() >= offered
+	keptUp := c.isOpenLoop() && RateTolerance*r.operationsDone() >= offered
 	if keptUp || c.SizeCount() == 1 || c.ScanRatio > 0 { // the bytes of a scan do not follow the shares
 		return false
 	}

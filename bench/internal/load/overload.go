@@ -86,21 +86,35 @@ func (s *delaySeries) widen() {
 	s.shift++
 }
 
-// showsOverload reports whether any class had a queue that kept growing until the end of a window with the given
-// length. It must not be called concurrently with add.
-func (s *delaySeries) showsOverload(load *nominalLoad, window time.Duration) bool {
+// An Overload describes operations whose queue has kept growing until the end of a window.
+type Overload struct {
+	// OfferedPerS is their share of the load's rate.
+	OfferedPerS float64 `json:"offered_per_s"`
+	// ServedPerS is how much of it the target has served while the queue grew. It is always less, whereas the
+	// throughput of the whole window also depends on how many operations have happened to arrive.
+	ServedPerS float64 `json:"served_per_s"`
+}
+
+// overloads returns the classes that were overloaded in a window with the given length. It must not be called
+// concurrently with add.
+func (s *delaySeries) overloads(load *nominalLoad, window time.Duration) map[Class]Overload {
 	neededGrowth := min(max(growthShare*window.Seconds(), minGrowth.Seconds()), maxGrowth.Seconds())
-	return slices.ContainsFunc(AllClasses, func(class Class) bool {
+	overloads := map[Class]Overload{}
+	for _, class := range AllClasses {
 		queue := finalQueue(s.points(class))
 		if len(queue) < minQueuePoints {
-			return false
+			continue
 		}
 		first, last := queue[0], queue[len(queue)-1]
 		span := last.due - first.due
 		growth := span * trend(queue)
 		isGrowing := span+growth >= minQueueShare*window.Seconds() && growth >= neededGrowth
-		return isGrowing && s.deficit(load, class, first.bucket, last.bucket) >= neededGrowth
-	})
+		needed, allowed := s.serviceTime(load, class, first.bucket, last.bucket)
+		if isGrowing && needed-allowed >= neededGrowth {
+			overloads[class] = Overload{OfferedPerS: load.rates[class], ServedPerS: load.rates[class] * allowed / needed}
+		}
+	}
+	return overloads
 }
 
 // canShowTrend reports whether any class has enough points for a queue, besides the one that precedes it.
@@ -160,23 +174,22 @@ func trend(points []delayPoint) float64 {
 	return slopes[(len(slopes)-1)/2]
 }
 
-// deficit returns how many more seconds the target has needed for the operations of the buckets after first, up to
-// last, than their rate allows. Unlike the growth of the queue, that does not depend on how many have happened to
-// arrive. It uses the class that the rate allows the most time, among those that matter, because it does not know
-// which of them occupies the target.
-func (s *delaySeries) deficit(load *nominalLoad, queued Class, first, last int) float64 {
+// serviceTime returns how many seconds the target has needed for the operations of the buckets after first, up to
+// last, and how many their rate allows. Unlike the growth of the queue, the difference does not depend on how many
+// have happened to arrive. It uses the class that the rate allows the most time, among those that matter, because it
+// does not know which of them occupies the target.
+func (s *delaySeries) serviceTime(load *nominalLoad, queued Class, first, last int) (needed, allowed float64) {
 	var served stretch
 	for i := first + 1; i <= last; i++ {
 		served.extend(&s.buckets[i])
 	}
-	allowed := 0.0
 	for class, b := range served {
 		if load.matters(Class(class)) {
 			_, most := load.operationsIn(Class(class), b)
 			allowed = max(allowed, most/load.rates[class])
 		}
 	}
-	return served[queued].lastEnd - s.buckets[first][queued].lastEnd - allowed
+	return served[queued].lastEnd - s.buckets[first][queued].lastEnd, allowed
 }
 
 // A nominalLoad is what an open loop offers in the long run, for each class.

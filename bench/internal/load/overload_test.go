@@ -22,6 +22,10 @@ func seriesOf(c *Config, window time.Duration, respond func(due time.Duration, l
 	return s
 }
 
+func (s *delaySeries) showsOverload(load *nominalLoad, window time.Duration) bool {
+	return len(s.overloads(load, window)) > 0
+}
+
 // queue is a server that takes one operation at a time.
 type queue struct{ freeAt time.Duration }
 
@@ -106,7 +110,10 @@ func TestOneOverloadedClassSuffices(t *testing.T) {
 		}
 		return time.Millisecond
 	})
-	assert.True(t, s.showsOverload(newNominalLoad(c), window))
+	overloads := s.overloads(newNominalLoad(c), window)
+	assert.Len(t, overloads, 1)
+	assert.InDelta(t, 8, overloads[LargePut].OfferedPerS, 1e-9)
+	assert.InEpsilon(t, 1/0.190, overloads[LargePut].ServedPerS, 0.05)
 }
 
 // The server is at half of its capacity, until something happens at some time in the window.

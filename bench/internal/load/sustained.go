@@ -4,13 +4,14 @@ import (
 	"time"
 )
 
-// rateTolerance is by how much a rate may exceed what the target has achieved, and still be sustained.
-const rateTolerance = 1.05
+// RateTolerance is by how much a rate may exceed what the target has achieved, and still be sustained.
+const RateTolerance = 1.05
 
-// judgeRate sets Overloaded and Inconclusive in the finished measurement of an open loop.
+// judgeRate sets Overloaded, Overloads and Inconclusive in the finished measurement of an open loop.
 func (s *delaySeries) judgeRate(r *Measurement) {
 	load := newNominalLoad(&r.Plan.Config)
-	r.Overloaded = s.showsOverload(load, r.Window()) || r.Backlog > r.Operations && !s.canShowTrend()
+	r.Overloads = s.overloads(load, r.Window())
+	r.Overloaded = len(r.Overloads) > 0 || r.Backlog > r.Operations && !s.canShowTrend()
 	isSustained := r.Backlog+r.Unfinished == 0 && s.showsSustained(load, r.Window())
 	r.Inconclusive = !r.Overloaded && !isSustained
 }
@@ -28,7 +29,7 @@ func (s *delaySeries) showsSustained(load *nominalLoad, window time.Duration) bo
 		}
 		// The window has paid for the queue that it has inherited, and may leave as much behind.
 		addedDelay := b.lastEnd - window.Seconds() - s.points(Class(class))[0].response
-		if addedDelay > (rateTolerance-1)*window.Seconds() {
+		if addedDelay > (RateTolerance-1)*window.Seconds() {
 			return false
 		}
 	}
@@ -71,7 +72,7 @@ func (s *stretch) achieves(load *nominalLoad, latency float64) bool {
 	serves := func(seconds, uncounted float64) bool {
 		for class, rate := range load.rates {
 			fewest, _ := load.operationsIn(Class(class), s[class])
-			if rate > 0 && rateTolerance*(fewest-uncounted) <= rate*seconds {
+			if rate > 0 && RateTolerance*(fewest-uncounted) <= rate*seconds {
 				return false
 			}
 		}

@@ -27,6 +27,9 @@ type LoadResult struct {
 	// Overloaded reports that an open loop offered more than the cluster could serve; see "Overload" in
 	// package load. Its latencies are lower bounds, because they would have kept growing.
 	Overloaded bool `json:"overloaded,omitempty"`
+	// Overloads says which operations fell behind. It has each operation type, and AllOperations, of which all
+	// operations did. It is empty if the cluster has served too few to tell.
+	Overloads map[string]load.Overload `json:"overloads,omitempty"`
 	// Inconclusive reports that an open loop was not overloaded, but has not shown that its rate is
 	// sustained either.
 	Inconclusive bool `json:"inconclusive,omitempty"`
@@ -79,6 +82,7 @@ func NewLoadResult(measured *load.Measurement) LoadResult {
 		Unfinished:       measured.Unfinished,
 		Backlog:          measured.Backlog,
 		Overloaded:       measured.Overloaded,
+		Overloads:        overloads(measured),
 		Inconclusive:     measured.Inconclusive,
 		OpsPerS:          measured.OpsPerSecond(),
 		BytesPerS:        measured.BytesPerSecond(),
@@ -102,6 +106,25 @@ func NewLoadResult(measured *load.Measurement) LoadResult {
 		})
 	}
 	return r
+}
+
+// overloads returns the value for [LoadResult.Overloads].
+func overloads(measured *load.Measurement) map[string]load.Overload {
+	byType := map[string]load.Overload{}
+	for _, op := range append([]operationType{operationByName(AllOperations)}, operationTypes...) {
+		var total load.Overload
+		someKeepUp := false
+		for _, class := range op.classes {
+			o, fellBehind := measured.Overloads[class]
+			total.OfferedPerS += o.OfferedPerS
+			total.ServedPerS += o.ServedPerS
+			someKeepUp = someKeepUp || !fellBehind && measured.Plan.Has(class)
+		}
+		if total.OfferedPerS > 0 && !someKeepUp {
+			byType[op.name] = total
+		}
+	}
+	return byType
 }
 
 // HasThroughput reports whether OpsPerS and BytesPerS are known.

@@ -26,10 +26,18 @@ func operationMetrics() []Metric {
 	return metrics
 }
 
+// ThroughputMetric returns the key of the throughput of an operation type, or of AllOperations.
+func ThroughputMetric(op string) string {
+	if op == AllOperations {
+		return MetricThroughput
+	}
+	return op + "-ops/s"
+}
+
 func operationThroughput(op operationType) Metric {
 	return Metric{
 		operation:      op.name,
-		Key:            op.name + "-ops/s",
+		Key:            ThroughputMetric(op.name),
 		Name:           op.name + "-ops/s",
 		Title:          op.name + " throughput in operations per second",
 		Quantity:       op.modifier() + " throughput",

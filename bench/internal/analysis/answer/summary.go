@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"raftlab/bench/internal/analysis/answer/stage"
+	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/param"
 	"raftlab/bench/internal/results/warning"
@@ -68,6 +69,8 @@ type VariantSummary struct {
 	NotDurable bool `json:"not_durable,omitempty"`
 	// Overloaded reports whether at least half of the valid trials were; see [results.Trial.Overloaded].
 	Overloaded bool `json:"overloaded,omitempty"`
+	// Overloads lists the operations that fall behind, if the variant misses its rate and its trials say which.
+	Overloads []Overload `json:"overloads,omitempty"`
 	// OutOfClients is the same for [results.Trial.OutOfClients]. If it is set, Overloaded is not about the cluster.
 	OutOfClients bool `json:"out_of_clients,omitempty"`
 	// Inconclusive reports that neither of these is set, but that fewer than half of the valid trials have
@@ -170,6 +173,13 @@ func (v *VariantSummary) Status() string {
 // IsExact reports whether an estimate of a metric is a positive value, and not a bound, a range or a failure.
 func IsExact(metric string, e stats.Estimate) bool {
 	return e.Center > 0 && !e.Censored && !e.Scattered && !results.IsFailedLatency(metric, e.Center)
+}
+
+// Overload is the mean [load.Overload] of some operations, over the trials in which they fell behind.
+type Overload struct {
+	// Operation is an operation type, or [results.AllOperations] if none keeps up.
+	Operation string `json:"operation"`
+	load.Overload
 }
 
 // OperationCounts counts the operations of one type in the valid trials of a variant.

@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"raftlab/bench/internal/analysis/answer"
+	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/param"
 	"raftlab/bench/internal/stats"
@@ -69,17 +70,41 @@ func Overload(v *answer.VariantSummary) string {
 	return missesRate(v.OutOfClients) + ": " + AchievedRate(v)
 }
 
-// AchievedRate says how much of its rate such a variant achieves: "it serves 302 of 400 ops/s".
+// AchievedRate says how much of its rate such a variant achieves: "it serves 302 of 400 ops/s". If some operation
+// types keep up, it names the others: "it serves 44 of 50 large requests per second".
 func AchievedRate(v *answer.VariantSummary) string {
 	agent := "it serves"
 	if v.OutOfClients {
 		agent = v.Variant.Field(param.Clients.Name).Flag() + " can send only"
 	}
-	achieved := "a part"
-	if rate := v.Metrics[results.MetricThroughput]; rate.Center > 0 {
-		achieved = Estimate(results.MetricByKey(results.MetricThroughput), rate)
+	if len(v.Overloads) == 0 {
+		achieved := "a part"
+		if rate := v.Metrics[results.MetricThroughput]; rate.Center > 0 {
+			achieved = Estimate(results.MetricByKey(results.MetricThroughput), rate)
+		}
+		return fmt.Sprintf("%s %s of %s ops/s", agent, achieved, humanize.Count(v.Variant.Rate()))
 	}
-	return fmt.Sprintf("%s %s of %s ops/s", agent, achieved, humanize.Count(v.Variant.Rate()))
+	var rates []string
+	for _, o := range v.Overloads {
+		rates = append(rates, servedRate(v, o))
+	}
+	return agent + " " + humanize.List(rates)
+}
+
+// servedRate states the throughput of operations that fall behind, as the tables have it. If that would pass for
+// their full rate, as after a late slowdown or a burst of arrivals, it states what was served while their queue grew.
+func servedRate(v *answer.VariantSummary, o answer.Overload) string {
+	metric := results.MetricByKey(results.ThroughputMetric(o.Operation))
+	unit := "ops/s"
+	if o.Operation != results.AllOperations {
+		unit = results.PluralOperation(o.Operation) + " per second"
+	}
+	served := v.Metrics[metric.Key]
+	if served.Center == 0 || load.RateTolerance*served.Center >= o.OfferedPerS {
+		served = stats.Estimate{Center: o.ServedPerS, Optimistic: served.Optimistic}
+		unit += " while the queue grows"
+	}
+	return fmt.Sprintf("%s of %s %s", Estimate(metric, served), humanize.Count(o.OfferedPerS), unit)
 }
 
 func missesRate(isOutOfClients bool) string {

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"raftlab/bench/internal/analysis/answer"
+	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
@@ -27,4 +28,22 @@ func TestAchievedRateIsNoMoreThanIsKnown(t *testing.T) {
 		v.Variant.Config = map[string]string{"rate": "500"}
 		assert.Equal(t, want, AchievedRate(v))
 	}
+}
+
+func TestAchievedRateNamesWhatFallsBehind(t *testing.T) {
+	v := &answer.VariantSummary{Metrics: map[string]stats.Estimate{
+		results.MetricThroughput: {Center: 1000},
+		"large-put-ops/s":        {Center: 44},
+		"large-get-ops/s":        {Center: 51},
+	}}
+	behind := func(op string, served, offered float64) answer.Overload {
+		return answer.Overload{Operation: op, Overload: load.Overload{OfferedPerS: offered, ServedPerS: served}}
+	}
+
+	v.Overloads = []answer.Overload{behind("large-put", 43, 50), behind("large-get", 40, 50)}
+	assert.Equal(t, "it serves 44 of 50 large puts per second and 40 of 50 large gets per second while the queue grows",
+		AchievedRate(v))
+
+	v.Overloads = []answer.Overload{behind(results.AllOperations, 900, 1000)}
+	assert.Equal(t, "it serves 900 of 1k ops/s while the queue grows", AchievedRate(v))
 }
