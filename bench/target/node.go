@@ -72,6 +72,9 @@ type Status struct {
 	// Snapshots is the number of snapshots from a leader that the node has installed since it started. It is optional,
 	// and lets the lab tell why a catch-up was slow.
 	Snapshots uint64
+	// SavedSnapshots is the number of snapshots that the node has taken of its own state since it started. It is
+	// optional, and lets the lab tell whether a window includes one; see [Design.SnapshotEntries].
+	SavedSnapshots uint64
 }
 
 // Hasher is an optional interface for a [Node]. Without it, --verify cannot compare the replicas.

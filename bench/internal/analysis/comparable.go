@@ -81,7 +81,7 @@ func CheckCensored(metric string, v *Samples) *warning.Warning {
 	}
 	m := results.MetricByKey(metric)
 	w := warning.Censored.New("metric", m.Quantity, "variant", v.NameInSentence(), "value", m.FormatBound(e.Center))
-	return new(w.About(v.Variant.ID).WithEstimate(e))
+	return cmp.Or(checkSnapshots(metric, v), new(w.About(v.Variant.ID).WithEstimate(e)))
 }
 
 // checkWarm warns if a variant was not in a steady state when it was measured: its speed changed

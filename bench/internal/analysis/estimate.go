@@ -41,8 +41,9 @@ func (s *Samples) Estimate(metric string) stats.Estimate {
 	if value, ok := s.anchored[whole]; ok && e.Center > 0 {
 		e = e.WithCenter(value * (e.Center / s.statistic(whole).Value))
 	}
+	isOptimistic := slices.Contains(s.optimisticRates, metric)
 	if s.IsCensored(metric) || results.IsFailedLatency(metric, e.Center) {
-		return stats.Estimate{Center: e.Center, N: e.N, Censored: true}
+		return stats.Estimate{Center: e.Center, N: e.N, Censored: true, Optimistic: isOptimistic}
 	}
 	if all := s.statistic(whole).Range(); results.IsThroughput(whole) && !s.Variant.IsSimulated() &&
 		all.HasInterval() && all.Hi >= maxThroughputSpread*all.Lo {
@@ -51,7 +52,7 @@ func (s *Samples) Estimate(metric string) stats.Estimate {
 		e.Center = center
 		e.Scattered = true
 	}
-	e.Optimistic = slices.Contains(s.optimisticRates, metric)
+	e.Optimistic = isOptimistic
 	return e
 }
 

@@ -34,21 +34,47 @@ func (s *Samples) samplesBehind(metric string) (actual, needed uint64) {
 	return actual, answer.SamplesFor(rule.Quantile)
 }
 
-// knownPercentile returns a metric, unless it is a percentile that a variant of the group withholds. The next lower
-// one that they all have then stands in for it, or else the maximum.
+// knownPercentile returns a metric, unless it is a percentile that a variant of the group withholds, or has missed
+// the snapshots of. The next lower one that they all have then stands in for it, or else the maximum.
 func (a *Analyzer) knownPercentile(g *results.Group, metric string) string {
+	return standIn(metric, func(percentile string) bool {
+		return slices.ContainsFunc(g.Members(), func(id string) bool {
+			v := a.samples[id]
+			return v.keepsUp() && (v.withholds(percentile) || checkSnapshots(percentile, v) != nil)
+		})
+	})
+}
+
+// standIn returns the highest percentile up to a metric that is not unknown, or else the maximum. It returns the
+// metric itself if that is unknown too, or if the metric is no percentile.
+func standIn(metric string, isUnknown func(percentile string) bool) string {
 	if !results.IsLatency(metric) {
 		return metric
 	}
 	wanted := results.MetricByKey(metric)
 	percentiles := results.Percentiles(wanted.Operation())
 	for _, p := range slices.Backward(percentiles) {
-		lacks := func(id string) bool { return a.samples[id].keepsUp() && a.samples[id].withholds(p.Key) }
-		if p.Quantile <= wanted.Quantile && !slices.ContainsFunc(g.Members(), lacks) {
+		if p.Quantile <= wanted.Quantile && !isUnknown(p.Key) {
 			return p.Key
 		}
 	}
-	return percentiles[len(percentiles)-1].Key
+	if maximum := percentiles[len(percentiles)-1].Key; !isUnknown(maximum) {
+		return maximum
+	}
+	return metric
+}
+
+// checkSnapshots warns if a variant's metric is only a bound because a window has missed the snapshots.
+func checkSnapshots(metric string, v *Samples) *warning.Warning {
+	for _, t := range v.trials {
+		i := slices.IndexFunc(t.Warnings, func(w warning.Warning) bool { return w.Kind == warning.NoSnapshot })
+		if i >= 0 && t.Censored(metric) {
+			w := t.Warnings[i].About(v.Variant.ID)
+			w.Subject = v.NameInSentence()
+			return &w
+		}
+	}
+	return nil
 }
 
 // keepsUp reports whether the variant has worked and has not missed its rate. Otherwise, more samples would not help.

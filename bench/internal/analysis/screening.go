@@ -1,6 +1,7 @@
 package analysis
 
 import (
+	"cmp"
 	"math"
 
 	"raftlab/bench/internal/results"
@@ -25,7 +26,10 @@ func (a *Analyzer) Speedups(id string) (primary, secondary Speedup) {
 	v := a.samples[id]
 	g := a.Run.Design.GroupOf(id)
 	baseline := a.samples[g.Baseline]
-	metric := a.goalMetric(g) // the trials that follow have more samples
+	isBound := func(metric string) bool {
+		return cmp.Or(checkSnapshots(metric, v), checkSnapshots(metric, baseline)) != nil
+	}
+	metric := standIn(a.goalMetric(g), isBound) // the trials that follow have more samples, but no more snapshots
 	same := Speedup{Factor: 1}
 	switch {
 	case v.FindProblem(metric, baseline) != nil:
@@ -36,7 +40,7 @@ func (a *Analyzer) Speedups(id string) (primary, secondary Speedup) {
 
 	speedup := func(metric string) Speedup {
 		value, usual := v.statistic(metric).Value, baseline.statistic(metric).Value
-		if hasValues := value > 0 && usual > 0; !hasValues {
+		if hasValues := value > 0 && usual > 0; !hasValues || isBound(metric) {
 			return same
 		}
 		s := Speedup{Metric: metric, Factor: usual / value}

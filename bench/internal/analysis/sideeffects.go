@@ -83,6 +83,6 @@ func haveSameLoad(v, w *Samples) bool {
 
 // knows reports whether a metric has enough samples, and is more than a bound.
 func (s *Samples) knows(metric string) bool {
-	e := stats.Estimate{Center: s.statistic(metric).Value}
+	e := stats.Estimate{Center: s.statistic(metric).Value, Censored: s.IsCensored(metric)}
 	return answer.IsExact(metric, e) && !s.withholds(metric)
 }

@@ -199,6 +199,9 @@ func (n *hostedNode) observe() *Observation {
 	if st.Snapshots > 0 { // otherwise the node may not count them
 		o.Counters[results.CounterSnapshotsInstalled] = st.Snapshots
 	}
+	if st.SavedSnapshots > 0 {
+		o.Counters[results.CounterSnapshotsSaved] = st.SavedSnapshots
+	}
 	if n.transport != nil {
 		addTransportCounters(o.Links, n.transport)
 	}

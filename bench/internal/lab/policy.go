@@ -45,7 +45,8 @@ const (
 	SamplesForP99 SamplePolicy = iota
 	// SamplesForP999 counts enough for the p99.9 of all operations, which takes up to five times as long.
 	SamplesForP999
-	// SamplesForMean is like SamplesForP99, but does not wait for the tail of a disk.
+	// SamplesForMean is like SamplesForP99, but does not wait for the tail of a disk, or for a snapshot that only
+	// decides a percentile.
 	SamplesForMean
 )
 

@@ -67,6 +67,8 @@ func (t *trial) newRareEventMonitor(ctx context.Context) *rareEventMonitor {
 		fsyncs = fsyncsForMean
 	}
 
+	period := snapshotPeriod(s, t.batch.Policy.Samples)
+
 	m := &rareEventMonitor{observe: t.bed.ObserveProgress}
 	for _, n := range t.bed.Nodes.Nodes() {
 		for _, peer := range t.bed.Nodes.Nodes() {
@@ -78,8 +80,11 @@ func (t *trial) newRareEventMonitor(ctx context.Context) *rareEventMonitor {
 		own := c.NodeConfig(n.ID).Effective()
 		// A follower outside the quorum may fall behind only during its snapshots.
 		isSlow := own.DiskBandwidth > 0 && (quorum.DiskBandwidth == 0 || own.DiskBandwidth <= quorum.DiskBandwidth)
-		if t.bed.IsInstrumented && isSlow {
-			m.addDisk(n, arithmetic.SnapshotShare(s, &own))
+		switch {
+		case t.bed.IsInstrumented && isSlow:
+			m.addDisk(n, arithmetic.SnapshotShare(s, &own), period)
+		case s.Design != nil && period != nil:
+			m.addDisk(n, 0, period)
 		}
 		hasTail := own.DiskDelayP99 > own.DiskDelay
 		delaysWrites := cfg.Writes() && own.Sync != param.SyncNever.Value && own.DiskDelay <= quorum.DiskDelay
@@ -102,15 +107,16 @@ func (m *rareEventMonitor) addLink(n *cluster.Node, peer uint64) {
 }
 
 // addDisk charges snapshots their share of the disk's busy time even before the first one, when a node is
-// faster than it will ever be again.
-func (m *rareEventMonitor) addDisk(n *cluster.Node, share float64) {
+// faster than it will ever be again. period is the [load.RareEvent.Period].
+func (m *rareEventMonitor) addDisk(n *cluster.Node, share float64, period func(opsPerS float64) time.Duration) {
 	read := func(status *driver.Observation) (uint64, time.Duration) {
 		counters := status.Counters
 		count := max(counters["snapshots_saved"], counters["snapshots_installed"])
 		return count, time.Duration(share * float64(counters["disk_bandwidth_busy_nanos"]))
 	}
 	m.sources = append(m.sources, rareEventSource{node: n, read: read})
-	m.rareEvents = append(m.rareEvents, load.RareEvent{Name: "snapshots", InWarmup: 1, InWindow: windowSnapshots})
+	snapshots := load.RareEvent{Name: "snapshots", InWarmup: 1, InWindow: windowSnapshots, Period: period}
+	m.rareEvents = append(m.rareEvents, snapshots)
 }
 
 // addTail counts fsyncs however little of the time they take, because every write waits for one.

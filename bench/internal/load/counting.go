@@ -34,6 +34,8 @@ const (
 	// simulate.
 	budgetOperations = 1_000_000
 	budgetBytes      = 8 << 30
+	// cheapShare is the part of that budget which a window may spend for the sake of a percentile.
+	cheapShare = 0.1
 
 	// checksPerWindow is how often a window of the expected length checks its counts.
 	checksPerWindow = 10
@@ -77,7 +79,13 @@ type RareEvent struct {
 	Share float64
 	// InWarmup and InWindow are how many these phases need, which is at least one.
 	InWarmup, InWindow uint64
+	// Period may be nil. It returns the expected time between two of them at a throughput, or 0 if they would not
+	// decide a percentile. Whatever their Share, a window then lasts that long and includes one, if that is cheap.
+	Period func(opsPerS float64) time.Duration
 }
+
+// PeriodsWithRareEvent is the number of times RareEvent.Period within which such an event is certain to occur.
+const PeriodsWithRareEvent = 2
 
 // A Shortfall is what a warm-up or a window still lacked when it reached its budget or its maximum length.
 type Shortfall struct {
@@ -192,11 +200,30 @@ func (p phase) length(t *tally) time.Duration {
 	for _, g := range p.goals(t) {
 		length = max(length, t.timeFor(g.count, g.needed))
 	}
+	for _, s := range t.rareEvents {
+		length = max(length, p.timeForCycle(t, s))
+	}
 	length = min(length, t.timeForWork(p.share*budgetOperations, p.share*budgetBytes))
 	if t.isUnsettled {
 		length = max(length, p.planned)
 	}
 	return p.limits.Clamp(length)
+}
+
+// timeForCycle returns how long a window must last to give a rare event its true weight among the latencies, or 0 if
+// that is not needed or not cheap. Ending on the first one would overstate it.
+func (p phase) timeForCycle(t *tally, s RareEvent) time.Duration {
+	if s.Period == nil || p.isWarmup() || t.elapsed == 0 {
+		return 0
+	}
+	period := s.Period(t.operations / t.elapsed.Seconds())
+	switch {
+	case period > min(p.limits.Max, t.timeForWork(cheapShare*budgetOperations, cheapShare*budgetBytes)):
+		return 0
+	case s.Count > 0:
+		return period
+	}
+	return min(max(period, t.elapsed+t.elapsed/checksPerWindow), PeriodsWithRareEvent*period)
 }
 
 // goal is a count without which the result of a phase would depend on where it falls.

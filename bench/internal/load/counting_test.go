@@ -136,6 +136,34 @@ func TestWindowEndsOnItsOwnCounts(t *testing.T) {
 	}
 }
 
+// The window would otherwise end after its planned 10 s.
+func TestWindowCoversThePeriodOfARareEvent(t *testing.T) {
+	for name, tt := range map[string]struct {
+		period, window time.Duration
+		at             float64
+		rate           float64
+	}{
+		"an early one does not end it": {period: 30 * time.Second, at: 8, rate: 10, window: 30 * time.Second},
+		"it waits for a late one":      {period: 30 * time.Second, at: 45, rate: 10, window: 43 * time.Second},
+		"but not forever":              {period: 30 * time.Second, at: 999, rate: 10, window: 60 * time.Second},
+		"it decides nothing":           {at: 999, rate: 10, window: 10 * time.Second},
+		"it is not cheap":              {period: 500 * time.Second, at: 999, rate: 250, window: 10 * time.Second},
+	} {
+		c := countedPlan()
+		c.Rate = tt.rate
+		events := rareEventsAt(tt.at)
+		c.Counting.RareEvents = func() []RareEvent {
+			all := events()
+			all[0].Share = 0
+			all[0].Period = func(float64) time.Duration { return tt.period }
+			return all
+		}
+		r := runInFakeTime(t, c, fixedLatency(time.Millisecond))
+		assert.InEpsilon(t, tt.window, r.Window(), 0.11, name)
+		assert.Nil(t, r.Shortfall, name)
+	}
+}
+
 func TestShortfallSaysWhatWasMissing(t *testing.T) {
 	c := countedPlan()
 	c.Counting.RareEvents = rareEventsAt(70, 200)

@@ -98,7 +98,8 @@
 // has plenty of operations, and continues beyond that while it lacks those latencies, operations of the
 // rarest kind, or a [RareEvent] that matters. A budget of work bounds both, and Measurement.Shortfall says what
 // was missing if it ran out. A steady throughput alone ends neither: a target can be steady at twice its true
-// speed until its first rare event.
+// speed until its first rare event. If that is cheap, a window also covers the period of a rare event that is too
+// brief to change the throughput, but decides a percentile.
 //
 // # Staggered starts
 //

@@ -34,7 +34,7 @@ func (r *Run) LengthRemedy(w warning.Warning) (remedy LengthRemedy, ok bool) {
 		if seconds := r.TimeUnderLoad(""); seconds > 0 { // a guess could be shorter than the warm-up that was too short
 			return wholeSeconds("warmup", 2*seconds)
 		}
-	case warning.ShortWindow, warning.NoThroughput:
+	case warning.ShortWindow, warning.NoThroughput, warning.NoSnapshot:
 		return wholeSeconds("duration", w.Estimate.Center)
 	case warning.BudgetSpent:
 		return wholeSeconds(strings.TrimPrefix(w.Values["flag"], "--"), w.Estimate.Center)

@@ -133,6 +133,7 @@ func (n *node) takeSnapshot(applied uint64) error {
 		return err
 	}
 	n.snapshotIndex = applied
+	n.updateStatus(func(s *target.Status) { s.SavedSnapshots++ })
 
 	retained := min(applied, uint64(n.settings.CatchUpEntries))
 	if err := n.storage.Compact(applied - retained); !errors.Is(err, raft.ErrCompacted) {

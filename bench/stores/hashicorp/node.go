@@ -125,10 +125,11 @@ func (n *Node) AddLearner(_ context.Context, id int, addr string) error {
 // Status implements target.Node.
 func (n *Node) Status() target.Status {
 	return target.Status{
-		IsLeader:  n.raft.State() == raft.Leader,
-		Term:      n.raft.CurrentTerm(),
-		Applied:   n.raft.AppliedIndex(),
-		Snapshots: n.state.restores.Load(),
+		IsLeader:       n.raft.State() == raft.Leader,
+		Term:           n.raft.CurrentTerm(),
+		Applied:        n.raft.AppliedIndex(),
+		Snapshots:      n.state.restores.Load(),
+		SavedSnapshots: n.state.saves.Load(),
 	}
 }
 

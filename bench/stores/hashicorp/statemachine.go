@@ -22,6 +22,7 @@ type stateMachine struct {
 	chunks assembler
 
 	restores atomic.Uint64 // the number of snapshots installed
+	saves    atomic.Uint64 // the number of snapshots that the node has taken and stored
 }
 
 // The library looks for ApplyBatch at run time, and silently does without it.
@@ -87,7 +88,11 @@ func (m *stateMachine) clone() *snapshot {
 }
 
 // Snapshot implements raft.FSM.
-func (m *stateMachine) Snapshot() (raft.FSMSnapshot, error) { return m.clone(), nil }
+func (m *stateMachine) Snapshot() (raft.FSMSnapshot, error) {
+	s := m.clone()
+	s.saves = &m.saves
+	return s, nil
+}
 
 // Restore implements raft.FSM.
 func (m *stateMachine) Restore(r io.ReadCloser) error {
@@ -109,9 +114,12 @@ type snapshot struct {
 	Puts   uint64
 	Data   map[string][]byte
 	Chunks assembler // a snapshot can fall between the chunks of a put
+
+	saves *atomic.Uint64 // of the stateMachine
 }
 
 // Persist leaves it to the library to close or to cancel the sink.
 func (s *snapshot) Persist(sink raft.SnapshotSink) error { return gob.NewEncoder(sink).Encode(s) }
 
-func (*snapshot) Release() {}
+// Release counts the snapshot. The library calls it once it has closed the sink.
+func (s *snapshot) Release() { s.saves.Add(1) }

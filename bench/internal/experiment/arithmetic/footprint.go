@@ -84,9 +84,14 @@ func HasScansOfSeveralPages(cfg *load.Config) bool {
 // SnapshotShare returns the part of a node's writes to its disk that are snapshots, once all keys exist. A
 // node saves one whenever its WAL has grown by snapshot-threshold-size, or by the size of the store.
 func SnapshotShare(s *variant.Spec, cfg *node.Config) float64 {
-	keys := finalKeys(s)
-	snapshot := s.Load.DataSize(keys) + setting.Size(keys)*s.Load.KeySize
+	snapshot := snapshotSize(s)
 	return float64(snapshot) / float64(snapshot+max(cfg.SnapshotThresholdSize, snapshot))
+}
+
+// snapshotSize returns the size of all keys and their values.
+func snapshotSize(s *variant.Spec) setting.Size {
+	keys := finalKeys(s)
+	return s.Load.DataSize(keys) + setting.Size(keys)*s.Load.KeySize
 }
 
 // MayWaitForSnapshot reports whether the snapshots that nodes save can hold up a trial with so many writes.

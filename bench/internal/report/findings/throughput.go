@@ -70,11 +70,11 @@ func describePeaks(variants []*answer.VariantSummary) string {
 // stateSingleClientLatency gives the p50 of the first variant that has one client, or returns "".
 func stateSingleClientLatency(variants []*answer.VariantSummary) string {
 	for _, v := range variants {
-		p50 := v.Metrics[results.MetricP50].Center
-		hasP50 := p50 > 0 && !results.IsFailedLatency(results.MetricP50, p50)
+		p50 := v.Metrics[results.MetricP50]
+		hasP50 := p50.Center > 0 && !results.IsFailedLatency(results.MetricP50, p50.Center)
 		if param.Clients.Of(v.Variant.Params) == 1 && hasP50 {
 			subject := phrase.Join(" ", "Single-client", v.Variant.LoadName(), "latency")
-			return fmt.Sprintf("%s: %s (p50).", subject, humanize.Latency(p50))
+			return fmt.Sprintf("%s: %s (p50).", subject, phrase.Estimate(results.MetricByKey(results.MetricP50), p50))
 		}
 	}
 	return ""

@@ -109,9 +109,9 @@ func (d distribution) bins(x chart.Axis, numBins int) (bins []chart.Span, highes
 func (d distribution) callouts() []chart.Rule {
 	var rules []chart.Rule
 	for _, metric := range results.Percentiles(results.AllOperations) {
-		latency := max(1, statedPercentile(d.variant, d.all, metric.Quantile))
-		if metric.Quantile < 1 && hasSamplesFor(d.all, metric) && latency < float64(results.FailedLatencyNs) {
-			rules = append(rules, chart.Rule{X: latency, Label: metric.Name + " " + humanize.Latency(latency)})
+		e := statedPercentile(d.variant, d.all, metric.Quantile)
+		if metric.Quantile < 1 && hasSamplesFor(d.all, metric) && !results.IsFailedLatency(metric.Key, e.Center) {
+			rules = append(rules, chart.Rule{X: max(1, e.Center), Label: phrase.Metric(metric.Key, e)})
 		}
 	}
 	return rules

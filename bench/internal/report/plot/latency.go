@@ -3,6 +3,7 @@ package plot
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 
 	"raftlab/bench/internal/analysis/answer"
@@ -113,8 +114,15 @@ func percentileChart(r *report.Report) *chart.Chart {
 	} else {
 		c.AddCaption("A line ends at the highest percentile that has enough samples.")
 	}
+	if slices.ContainsFunc(all, hasBounds) {
+		c.AddCaption("Percentiles with a hollow marker are lower bounds.")
+	}
 	c.AddCaption(l.note)
 	return c
+}
+
+func hasBounds(line chart.Series) bool {
+	return slices.ContainsFunc(line.Points, func(p chart.Point) bool { return p.Hollow })
 }
 
 // percentileSeries returns the line of a variant's percentiles for the requests in h, which is one of its
@@ -129,14 +137,16 @@ func percentileSeries(v *answer.VariantSummary, h *results.Histogram, name strin
 	for step := 0.0; ; step++ {
 		nines := min(end, step/stepsPerNine)
 		latency := statedPercentile(v, h, 1-math.Pow(10, -nines))
-		p := chart.Point{X: nines, Y: stats.Estimate{Center: latency}}
+		p := chart.Point{X: nines, Y: latency}
 		switch {
-		case nines == slowest || latency >= float64(results.FailedLatencyNs):
+		case nines == slowest || latency.Center >= float64(results.FailedLatencyNs):
 			end = nines
 			p.Y.Center = float64(h.MaxNs)
 			p.Tooltip = phrase.Join(", ", name, "slowest: "+phrase.Slowest(h.MaxNs))
 		case nines > 0 && nines == math.Trunc(nines):
-			p.Tooltip = phrase.Join(", ", name, formatNines(nines)+": "+humanize.Latency(latency))
+			value := phrase.Estimate(results.MetricByKey(results.MetricP99), latency)
+			p.Tooltip = phrase.Join(", ", name, formatNines(nines)+": "+value)
+			p.Hollow = latency.Censored
 		}
 		line.Points = append(line.Points, p)
 		if nines == end {
@@ -157,7 +167,7 @@ func hasSamplesFor(h *results.Histogram, metric *results.Metric) bool {
 
 // statedPercentile returns a percentile of the requests in h, which is one of the variant's histograms.
 // If the tables have that percentile, it is their value, which can be more precise than a bucket of h.
-func statedPercentile(v *answer.VariantSummary, h *results.Histogram, quantile float64) float64 {
+func statedPercentile(v *answer.VariantSummary, h *results.Histogram, quantile float64) stats.Estimate {
 	op := results.AllOperations
 	for name, ofType := range v.OperationLatency {
 		if ofType == h {
@@ -166,18 +176,18 @@ func statedPercentile(v *answer.VariantSummary, h *results.Histogram, quantile f
 	}
 	const rounding = 1e-9
 	for _, m := range results.Percentiles(op) {
-		if value := v.Metrics[m.Key].Center; math.Abs(m.Quantile-quantile) < rounding && value > 0 {
-			return value
+		if e := v.Metrics[m.Key]; math.Abs(m.Quantile-quantile) < rounding && e.Center > 0 {
+			return stats.Estimate{Center: e.Center, Censored: e.Censored}
 		}
 	}
-	return float64(h.Quantile(quantile))
+	return stats.Estimate{Center: float64(h.Quantile(quantile))}
 }
 
 // describeFailures says why a line ends before p99, if that is because of failed requests.
 func (l *latencies) describeFailures() string {
 	p99 := results.MetricByKey(results.MetricP99)
 	for i, h := range l.histograms {
-		if results.IsFailedLatency(p99.Key, statedPercentile(l.variants[i], h, p99.Quantile)) {
+		if results.IsFailedLatency(p99.Key, statedPercentile(l.variants[i], h, p99.Quantile).Center) {
 			failed := float64(h.Failed) / float64(h.Count()+h.Failed)
 			return withCondition(l.names[i], fmt.Sprintf("%s of the %s failed, so there is no %s.",
 				humanize.Percent(failed), l.requests, p99.Name))

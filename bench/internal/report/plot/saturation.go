@@ -101,7 +101,7 @@ func plotSaturation(r *report.Report, setting string, allLines []loadLine, laten
 			tooltip := r.FullName(v) + ": " + phrase.Metric(throughput.Key, e) + ", " + phrase.Metric(latency.Key, y)
 			s.Points = append(s.Points, chart.Point{
 				X: e.Center, XLo: e.Lo, XHi: e.Hi, Y: y, Tooltip: tooltip, Label: v.Variant.ValueOf(setting),
-				Hollow: v.MissesRate(),
+				Hollow: v.MissesRate() || y.Censored,
 			})
 		}
 		all = append(all, s)
@@ -120,7 +120,11 @@ func plotSaturation(r *report.Report, setting string, allLines []loadLine, laten
 		meaning = "the offered rate in ops/s"
 	}
 	c.AddCaption(fmt.Sprintf("%s. Labels give %s.", phrase.Capitalize(describeLoop(variants...)), meaning))
-	if slices.ContainsFunc(variants, func(v *answer.VariantSummary) bool { return v.MissesRate() }) {
+	isBound := func(v *answer.VariantSummary) bool { return !v.MissesRate() && v.Metrics[latency.Key].Censored }
+	switch {
+	case slices.ContainsFunc(variants, isBound):
+		c.AddCaption("The latency of loads with a hollow marker is at least the one shown.")
+	case slices.ContainsFunc(all, hasBounds):
 		c.AddCaption("Loads with a hollow marker missed their rate: their latency is at least the one shown.")
 	}
 	c.AddCaption(errorBarCaption(all))

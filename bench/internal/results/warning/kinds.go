@@ -35,6 +35,7 @@ const (
 	ShortWindow        Kind = "short-window"
 	NoThroughput       Kind = "no-throughput"
 	BudgetSpent        Kind = "budget-spent"
+	NoSnapshot         Kind = "no-snapshot"
 	InaccurateLatency  Kind = "inaccurate-latency"
 	FollowerStalled    Kind = "follower-stalled"
 	FollowerTrails     Kind = "follower-trails"
@@ -191,6 +192,11 @@ var wordings = []wording{
 		fact: "the {{.phase}} used up its budget before it had counted {{.needed}} {{.name}}, so the results may " +
 			"not hold in the long run",
 		remedy: "use a longer {{.flag}}",
+	},
+	{
+		kind:   NoSnapshot,
+		fact:   "no snapshot was completed in the window, so the percentiles that snapshots decide are lower bounds",
+		remedy: "use a --duration of {{seconds}} or more",
 	},
 	{
 		kind: NotRecovered,

@@ -40,8 +40,8 @@ type Warning struct {
 	// Estimate is the evidence for a warning, if it has any: the ratio of an A/A control
 	// to its baseline, or of the second half of the trials to the first; the fraction or the bound that
 	// the text states; for CoordinatedOmission, the lowest throughput of any trial; or, for
-	// ShortWindow, NoThroughput and BudgetSpent, the seconds that the phase should last, and for
-	// FollowerTrails those of the lag.
+	// ShortWindow, NoThroughput, NoSnapshot and BudgetSpent, the seconds that the phase should last, and
+	// for FollowerTrails those of the lag.
 	Estimate stats.Estimate `json:"estimate,omitzero"`
 }
 

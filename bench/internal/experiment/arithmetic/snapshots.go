@@ -1,0 +1,52 @@
+package arithmetic
+
+import (
+	"time"
+
+	"raftlab/bench/internal/experiment/variant"
+)
+
+// Snapshots describes how the snapshots that nodes save to an emulated disk hold up a load in the long run. It is
+// zero if they do not, or if the store does not say when it saves them.
+type Snapshots struct {
+	// Period is the time from the start of one snapshot to that of the next.
+	Period time.Duration
+	// Delay is the most that one of them adds to the latency of a request.
+	Delay time.Duration
+	// Share is the fraction of the time in which requests wait for one, or for the backlog that it has caused.
+	Share float64
+}
+
+// SnapshotsAt returns the snapshots of a variant that serves so many operations per second, once all its keys exist.
+// It leaves out the CPU time that they take.
+func SnapshotsAt(s *variant.Spec, opsPerS float64) Snapshots {
+	if !s.ConfiguresHardware() || !s.HasKnownLimits() || !s.Load.Writes() || opsPerS <= 0 {
+		return Snapshots{}
+	}
+	m, disk := newModel(s), WritePath(s)
+	size := float64(snapshotSize(s))
+	writesPerS := opsPerS * m.writeRatio
+
+	delay := transfer(size, disk.DiskBandwidth)
+	period := max(float64(disk.SnapshotThresholdSize), size) / (writesPerS * m.writeSize)
+	if d := s.Design; d != nil {
+		delay += disk.DiskDelay.Seconds() // unlike raftkv, a store may apply nothing until its snapshot is synced
+		period = max(d.SnapshotInterval.Seconds(), float64(d.SnapshotEntries)/writesPerS)
+	}
+	if !Syncs(disk) || delay == 0 || period == 0 {
+		return Snapshots{}
+	}
+
+	// A closed loop stops sending meanwhile. An open loop has only the rest of the bandwidth to make up for the delay.
+	affected := delay
+	if s.Load.Rate == 0 {
+		period += delay
+	} else {
+		affected /= max(0, 1-transfer(writesPerS*m.writeSize, disk.DiskBandwidth))
+	}
+	const farOff = 365 * 24 * time.Hour // a duration must not overflow
+	duration := func(seconds float64) time.Duration {
+		return time.Duration(min(seconds, farOff.Seconds()) * float64(time.Second))
+	}
+	return Snapshots{Period: duration(period), Delay: duration(delay), Share: min(1, affected/period)}
+}
