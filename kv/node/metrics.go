@@ -80,18 +80,21 @@ func formatHelp(usage string) string { return strings.ToUpper(usage[:1]) + usage
 // are cumulative since the node started. Stages doesn't block, and the caller owns the result.
 func (n *Node) Stages() *labv1.StagesResponse {
 	resp := &labv1.StagesResponse{}
-	// The replica's status has no histograms, so there is no need to wait for it.
-	n.forEachMetric(replica.Status{}, func(_ uint64, m metric.Metric) {
-		if m.Kind != metric.KindHistogram {
-			return
-		}
-		snapshot := m.Histogram.Snapshot()
-		histogram := &labv1.Histogram{Name: m.Name, Sum: snapshot.Sum, Parts: m.Histogram.Parts}
+	add := func(name string, h *metric.Histogram) {
+		snapshot := h.Snapshot()
+		histogram := &labv1.Histogram{Name: name, Sum: snapshot.Sum, Parts: h.Parts}
 		for _, b := range snapshot.Buckets {
 			histogram.Buckets = append(histogram.Buckets, &labv1.Bucket{UpperBound: b.UpperBound, Count: b.Count, Sums: b.Sums})
 		}
 		resp.Histograms = append(resp.Histograms, histogram)
+	}
+	// The replica's status has no histograms, so there is no need to wait for it.
+	n.forEachMetric(replica.Status{}, func(_ uint64, m metric.Metric) {
+		if m.Kind == metric.KindHistogram {
+			add(m.Name, m.Histogram)
+		}
 	})
+	n.replica.Histograms().WritesBySize.Each("write_nanos", add)
 	return resp
 }
 

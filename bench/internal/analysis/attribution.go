@@ -21,8 +21,11 @@ func Attribute(metric string, faster, slower *Samples) *answer.Attribution {
 	}
 	m := results.MetricByKey(metric)
 	subset := stage.AllRequests
-	if m.Quantile >= 1-results.SlowestShare {
-		subset = stage.SlowestRequests
+	switch size := results.SizeClassOf(m.Operation()); {
+	case m.Quantile >= 1-results.SlowestShare:
+		subset = stage.SlowestOf(size)
+	case size != "": // the mean covers both sizes
+		return nil
 	}
 
 	var largest *answer.Attribution
@@ -93,7 +96,7 @@ func increaseOf(faster, slower *Samples, subset stage.Subset, level float64, s s
 	switch {
 	case from.N == 0 || paired.Lo <= 0: // Lo is 0 without an interval
 		return stats.Estimate{}
-	case subset == stage.SlowestRequests: // the interval is about the slowest requests of each trial, not of all
+	case subset != stage.AllRequests: // the interval is about the slowest requests of each trial, not of all
 		return stats.Estimate{Center: to.Center - from.Center, N: paired.N}
 	}
 	return paired.WithCenter(to.Center - from.Center)

@@ -93,7 +93,7 @@ func newSamples(run *results.Run, v *results.Variant, failed map[string]string) 
 	s.mergeHistograms()
 	s.Utilization, s.UtilizationIsOfCatchUp = medianUtilization(s.trials)
 	s.LimitsHit = limitsHit(s.trials)
-	s.addAllStages()
+	s.addAllStages(run.Design.GroupOf(v.ID).Goal)
 	return s
 }
 

@@ -1,6 +1,7 @@
 package analysis
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"time"
@@ -19,13 +20,26 @@ import (
 // slowestQuantile is the quantile at which the slowest requests begin.
 const slowestQuantile = 1 - results.SlowestShare
 
-// estimateSlowest estimates the stages of the slowest requests of a path. It withholds them if there are
+// rankedSlowest returns the slowest requests among those by which a variant with some goal is ranked. Under a load with
+// large values, these are the small ones, unless the goal is about the large ones; see [Analyzer.goalMetric].
+func (s *Samples) rankedSlowest(path stage.Path, goal results.Goal) stage.Subset {
+	subset := stage.SlowestSmall
+	if m, ok := results.LookupMetric(goal.Metric); ok && results.IsOfLargeRequests(m.Key) {
+		subset = stage.SlowestLarge
+	}
+	if slices.ContainsFunc(s.trials, func(t *results.Trial) bool { return recordedStages(path, subset, t) != nil }) {
+		return subset
+	}
+	return stage.SlowestRequests
+}
+
+// estimateSlowest estimates the stages of some slowest requests of a path. It withholds them if there are
 // too few, if a closed loop has omitted them, or if those requests belong to a trial that has no stages.
-func (s *Samples) estimateSlowest(path stage.Path) {
+func (s *Samples) estimateSlowest(path stage.Path, subset stage.Subset) {
 	var trials []*results.Trial
 	var requests uint64
 	for _, t := range s.trials {
-		if b := recordedStages(path, t); b != nil && hasSlowest(b) {
+		if b := recordedStages(path, subset, t); b != nil && hasSlowest(b) {
 			trials = append(trials, t)
 			requests += b.Requests()
 		}
@@ -34,12 +48,12 @@ func (s *Samples) estimateSlowest(path stage.Path) {
 		return
 	}
 
-	ops := operationsOf(path, &s.Variant)
+	ops := operationsOf(path, subset.Size(), &s.Variant)
 	weights := tailWeights(trials, ops)
 	means := map[stage.Stage]float64{}
 	for i, t := range trials {
-		b := recordedStages(path, t)
-		parts, totalNs := divideLatency(path, b, stage.SlowestRequests)
+		b := recordedStages(path, subset, t)
+		parts, totalNs := divideLatency(path, b, subset)
 		weight := float64(b.Requests()) / float64(requests)
 		if weights != nil && totalNs > 0 {
 			weight = weights[i]
@@ -59,19 +73,21 @@ func (s *Samples) estimateSlowest(path stage.Path) {
 		return
 	}
 	for st, ns := range means {
-		s.slowestStages[st.Key(stage.SlowestRequests)] = stats.Estimate{Center: rounding * ns, N: len(trials)}
+		s.slowestStages[st.Key(subset)] = stats.Estimate{Center: rounding * ns, N: len(trials)}
 	}
 }
 
 // hasSlowest reports whether the slowest 1% of a trial are at least one request.
 func hasSlowest(b *results.Breakdown) bool { return float64(b.Requests())*results.SlowestShare >= 1 }
 
-// operationsOf returns the operation types under which a variant reports the latency of the path.
-func operationsOf(p stage.Path, v *results.Variant) []string {
-	takesOnlyPath := func(op string) bool { return slices.Equal(pathsOf(op), []stage.Path{p}) }
-	ops := xslices.Filter(v.ReportedOperations(), takesOnlyPath)
+// operationsOf returns the operation types under which a variant reports the latency of the path, for a size
+// class or for all sizes.
+func operationsOf(p stage.Path, size string, v *results.Variant) []string {
+	ops := xslices.Filter(v.ReportedOperations(), func(op string) bool {
+		return results.SizeClassOf(op) == size && slices.Equal(pathsOf(op), []stage.Path{p})
+	})
 	if len(ops) == 0 {
-		return []string{results.AllOperations}
+		return []string{cmp.Or(size, results.AllOperations)}
 	}
 	return ops
 }

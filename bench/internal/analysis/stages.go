@@ -12,35 +12,38 @@ import (
 	"raftlab/bench/internal/results"
 )
 
-// recordedStages returns what a trial has recorded about the path, or nil.
-func recordedStages(p stage.Path, t *results.Trial) *results.Breakdown {
-	switch {
-	case t.Stages == nil:
+// recordedStages returns what a trial has recorded about the requests on a path that a subset is taken from, or nil.
+func recordedStages(p stage.Path, subset stage.Subset, t *results.Trial) *results.Breakdown {
+	if t.Stages == nil {
 		return nil
-	case p == stage.GetPath:
-		return t.Stages.Gets
 	}
-	return t.Stages.Writes
+	b := t.Stages.Writes
+	if p == stage.GetPath {
+		b = t.Stages.Gets
+	}
+	if size := subset.Size(); b != nil && size != "" {
+		return b.BySize[size]
+	}
+	return b
 }
 
-// pathsOf returns the paths whose stages describe an operation type. There are none for scans, or
-// for a size class, because the nodes do not tell small requests from large ones.
+// pathsOf returns the paths whose stages describe an operation type. There are none for scans.
 func pathsOf(op string) []stage.Path {
-	switch {
-	case results.IsSizeClass(op) || op == "scan":
+	switch strings.TrimPrefix(op, results.SizeClassOf(op)+"-") {
+	case "scan":
 		return nil
-	case op == "put" || op == "insert":
+	case "put", "insert":
 		return []stage.Path{stage.WritePath}
-	case op == "get":
+	case "get":
 		return []stage.Path{stage.GetPath}
 	}
 	return stage.Paths
 }
 
-// isOfSlowestRequests reports whether a metric is the Key of a stage, or the total of a path, for
-// SlowestRequests. Which requests those are depends on all trials; see estimateSlowest.
+// isOfSlowestRequests reports whether a metric is the Key of a stage, or the total of a path, for some
+// slowest requests. Which requests those are depends on all trials; see estimateSlowest.
 func isOfSlowestRequests(metric string) bool {
-	return strings.HasSuffix(metric, "/"+string(stage.SlowestRequests))
+	return strings.Contains(metric, "/"+string(stage.SlowestRequests))
 }
 
 // divideLatency returns the stages of a subset of the requests in b, and their latency as the clients saw it,
@@ -49,7 +52,7 @@ func divideLatency(p stage.Path, b *results.Breakdown, subset stage.Subset) (par
 	onNodes := b.Mean
 	service := b.Service.MeanNs
 	response := b.Response.MeanNs
-	if subset == stage.SlowestRequests {
+	if subset != stage.AllRequests {
 		onNodes = b.Slowest
 		service = b.Service.SlowestNs
 		response = b.Response.SlowestNs
@@ -74,7 +77,7 @@ func divideLatency(p stage.Path, b *results.Breakdown, subset stage.Subset) (par
 }
 
 // addAllStages records the stages of the valid trials, unless the total that they divide is only a bound.
-func (s *Samples) addAllStages() {
+func (s *Samples) addAllStages(goal results.Goal) {
 	if s.Latency != nil && results.IsClamped(s.Latency.MaxNs) {
 		return
 	}
@@ -82,7 +85,7 @@ func (s *Samples) addAllStages() {
 		s.addStages(t)
 	}
 	for _, path := range stage.Paths {
-		s.estimateSlowest(path)
+		s.estimateSlowest(path, s.rankedSlowest(path, goal))
 	}
 }
 
@@ -90,12 +93,9 @@ func (s *Samples) addAllStages() {
 // timed, so that they add up to the mean of the merged histogram.
 func (s *Samples) addStages(t *results.Trial) {
 	for _, path := range stage.Paths {
-		b := recordedStages(path, t)
-		if b == nil {
-			continue
-		}
 		for _, subset := range stage.Subsets {
-			if subset == stage.SlowestRequests && !hasSlowest(b) {
+			b := recordedStages(path, subset, t)
+			if b == nil || subset != stage.AllRequests && !hasSlowest(b) {
 				continue
 			}
 			parts, totalNs := divideLatency(path, b, subset)

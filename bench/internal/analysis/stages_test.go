@@ -73,7 +73,7 @@ func TestStagesAddUpOrAreWithheld(t *testing.T) {
 		v := runtest.Summarize(run).Variants[0]
 
 		for _, path := range stage.Paths {
-			for _, subset := range stage.Subsets {
+			for _, subset := range []stage.Subset{stage.AllRequests, stage.SlowestRequests} {
 				name := fmt.Sprintf("%s with %v ns on the nodes", path.Total().Key(subset), onNodesNs)
 				b := v.Breakdown(path.Stages(), subset)
 				assert.Equal(t, isShown, b != nil, name)

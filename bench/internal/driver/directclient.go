@@ -61,7 +61,7 @@ func (c *directClient) putEntry(ctx context.Context, key, value []byte) (index u
 		r.wasSynced = c.nodes.fsyncs.hasQuorumSince(called)
 		return r
 	}
-	r := c.nodes.puts.timePut(len(both), func() response { return c.call(ctx, put, wasNotExecuted) })
+	r := c.nodes.puts.timePut(len(key), len(value), func() response { return c.call(ctx, put, wasNotExecuted) })
 	if r.err == nil {
 		c.nodes.fsyncs.count(r.wasSynced)
 	}

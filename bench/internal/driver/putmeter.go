@@ -56,6 +56,7 @@ func (c Cost) of(bytes int) time.Duration {
 type putMeter struct {
 	path    PutPath
 	stages  *metric.Histogram
+	bySize  *metric.BySize // divides stages by the size of the value
 	stalls  metric.Histogram
 	syncing metric.BusyTime // the time in which any node was in an fsync
 
@@ -83,7 +84,8 @@ func newPutMeter(path *PutPath) *putMeter {
 	if path == nil {
 		return nil
 	}
-	return &putMeter{path: *path, stages: metric.NewBreakdown("hardware", "queueing", "code")}
+	stages := []string{"hardware", "queueing", "code"}
+	return &putMeter{path: *path, stages: metric.NewBreakdown(stages...), bySize: metric.NewBySize(stages...)}
 }
 
 // timeSync returns a Sync that tells the meter how long it takes.
@@ -105,11 +107,12 @@ func (m *putMeter) timeSync(sync func(size int)) func(size int) {
 	}
 }
 
-// timePut calls put, which writes size bytes, and records its stages if it succeeds.
-func (m *putMeter) timePut(size int, put func() response) response {
+// timePut calls put, which writes a key and a value of the given sizes, and records its stages if it succeeds.
+func (m *putMeter) timePut(keySize, valueSize int, put func() response) response {
 	if m == nil {
 		return put()
 	}
+	size := keySize + valueSize
 	m.mu.Lock()
 	start := time.Now()
 	m.puts++
@@ -137,7 +140,9 @@ func (m *putMeter) timePut(size int, put func() response) response {
 		total := end.Sub(start)
 		hardware := min(total, m.path.Unqueued.of(size))
 		code = min(code, total-hardware)
-		m.stages.RecordParts(1, int64(hardware), int64(total-hardware-code), int64(code))
+		stages := []int64{int64(hardware), int64(total - hardware - code), int64(code)}
+		m.stages.RecordParts(1, stages...)
+		m.bySize.Of(metric.SizeClassOf(valueSize)).RecordParts(1, stages...)
 	}
 	return r
 }
@@ -171,13 +176,17 @@ func (m *putMeter) histograms() []*labv1.Histogram {
 	if m == nil {
 		return nil
 	}
-	convert := func(name string, h *metric.Histogram) *labv1.Histogram {
+	var all []*labv1.Histogram
+	add := func(name string, h *metric.Histogram) {
 		snapshot := h.Snapshot()
 		out := &labv1.Histogram{Name: name, Sum: snapshot.Sum, Parts: h.Parts}
 		for _, b := range snapshot.Buckets {
 			out.Buckets = append(out.Buckets, &labv1.Bucket{UpperBound: b.UpperBound, Count: b.Count, Sums: b.Sums})
 		}
-		return out
+		all = append(all, out)
 	}
-	return []*labv1.Histogram{convert(results.HistogramWrites, m.stages), convert(results.HistogramCodeStalls, &m.stalls)}
+	add(results.HistogramWrites, m.stages)
+	add(results.HistogramCodeStalls, &m.stalls)
+	m.bySize.Each(results.HistogramWrites, add)
+	return all
 }

@@ -57,7 +57,7 @@ func TestPutMeter(t *testing.T) {
 				}
 				all.Go(func() {
 					time.Sleep(p.start)
-					m.timePut(p.size, func() response {
+					m.timePut(0, p.size, func() response {
 						time.Sleep(p.end - p.start)
 						return response{err: p.err}
 					})

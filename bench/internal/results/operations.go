@@ -14,6 +14,12 @@ import (
 // AllOperations can be used in place of an operation type to refer to all operations together.
 const AllOperations = "all"
 
+// The operation types that have all puts and gets of one size class, in a load with large-value-size.
+const (
+	Small = "small"
+	Large = "large"
+)
+
 // An operationType is a part of a workload that has metrics of its own: a kind of operation, a size
 // class, or one kind within one size class.
 type operationType struct {
@@ -77,7 +83,17 @@ func ClassesOf(op string) []load.Class { return operationByName(op).classes }
 
 // IsSizeClass reports whether a name is that of an operation type with only small or only large
 // values.
-func IsSizeClass(op string) bool { return includes("small", op) || includes("large", op) }
+func IsSizeClass(op string) bool { return SizeClassOf(op) != "" }
+
+// SizeClassOf returns Small or Large for an operation type with only such values, and otherwise "".
+func SizeClassOf(op string) string {
+	for _, size := range []string{Small, Large} {
+		if includes(size, op) {
+			return size
+		}
+	}
+	return ""
+}
 
 // includes reports whether part is an operation type whose operations are all of the type whole.
 func includes(whole, part string) bool {

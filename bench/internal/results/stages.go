@@ -65,6 +65,19 @@ type Breakdown struct {
 	// of these requests. They are zero if all requests were parts of read-modify-writes.
 	Response ClientTime `json:"response,omitzero"`
 	Service  ClientTime `json:"service,omitzero"`
+	// BySize has the parts for the Small and the Large requests of a load that has both.
+	BySize map[string]*Breakdown `json:"by_size,omitempty"`
+}
+
+// SetPart sets an entry of BySize, unless either breakdown is nil.
+func (b *Breakdown) SetPart(size string, part *Breakdown) {
+	if b == nil || part == nil {
+		return
+	}
+	if b.BySize == nil {
+		b.BySize = map[string]*Breakdown{}
+	}
+	b.BySize[size] = part
 }
 
 // ClientTime summarizes the latency of acknowledged requests.
@@ -98,6 +111,14 @@ func (s *Stages) SetClientTimes(measured *load.Measurement) {
 			b.Service = summarize(measured.Service(classes...))
 		}
 	}
-	set(s.Writes, load.SmallPut, load.LargePut, load.Insert)
-	set(s.Gets, load.SmallGet, load.LargeGet)
+	if b := s.Writes; b != nil {
+		set(b, load.SmallPut, load.LargePut, load.Insert)
+		set(b.BySize[Small], load.SmallPut)
+		set(b.BySize[Large], load.LargePut)
+	}
+	if b := s.Gets; b != nil {
+		set(b, load.SmallGet, load.LargeGet)
+		set(b.BySize[Small], load.SmallGet)
+		set(b.BySize[Large], load.LargeGet)
+	}
 }

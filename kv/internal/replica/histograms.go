@@ -37,12 +37,17 @@ type Histograms struct {
 
 	Writes *metric.Histogram `histogram:"write_nanos" usage:"leader: write latency from the arrival of a command until its response; the sum of its stages"`
 	Reads  *metric.Histogram `histogram:"read_nanos" usage:"time from the arrival of a linearizable or lease get until the store may be read; the sum of its stages"`
+
+	// WritesBySize divides Writes by the size of their values. It is too detailed for a metric.
+	WritesBySize *metric.BySize
 }
 
 func newHistograms() *Histograms {
+	writeStages := []string{"queue", "flow_control", "replication", "disk", "apply", "respond"}
 	return &Histograms{
-		Writes: metric.NewBreakdown("queue", "flow_control", "replication", "disk", "apply", "respond"),
-		Reads:  metric.NewBreakdown("confirm", "catchup"),
+		Writes:       metric.NewBreakdown(writeStages...),
+		Reads:        metric.NewBreakdown("confirm", "catchup"),
+		WritesBySize: metric.NewBySize(writeStages...),
 	}
 }
 
@@ -97,8 +102,9 @@ func (h *Histograms) recordWrites(p *pendingEntry, committedAt, appliedAt, respo
 	h.Respond.RecordN(respond, uint64(len(p.refs)))
 	for _, a := range p.arrivals {
 		queue := int64(p.proposedAt - a.at)
-		h.Writes.RecordParts(a.writes, queue, int64(split.flowControl), int64(split.replication), int64(split.disk),
-			apply, respond)
+		stages := []int64{queue, int64(split.flowControl), int64(split.replication), int64(split.disk), apply, respond}
+		h.Writes.RecordParts(a.writes, stages...)
+		h.WritesBySize.Of(a.size).RecordParts(a.writes, stages...)
 	}
 }
 

@@ -4,7 +4,24 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+
+	"raftlab/internal/metric"
+	"raftlab/kv"
 )
+
+// Small and large writes can arrive together and share an entry.
+func TestWritesAreRecordedBySize(t *testing.T) {
+	h := newHistograms()
+	p := &pendingEntry{}
+	for _, size := range []int{1000, 1024, 1025, 1000} {
+		p.add(&Write{Command: kv.Command{Value: make([]byte, size)}})
+	}
+	h.recordWrites(p, 10, 20, 30)
+
+	counts := map[string]uint64{}
+	h.WritesBySize.Each("write_nanos", func(name string, h *metric.Histogram) { counts[name] = h.Snapshot().Count() })
+	assert.Equal(t, map[string]uint64{"size_1024_write_nanos": 3, "size_2048_write_nanos": 1}, counts)
+}
 
 // Commands in one entry that arrived at different times have different queueing delays.
 func TestRecordWrites(t *testing.T) {

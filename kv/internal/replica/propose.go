@@ -12,6 +12,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"raftlab/internal/metric"
 	"raftlab/kv"
 )
 
@@ -49,9 +50,10 @@ type pendingEntry struct {
 	chunk      sentChunk     // zero unless the entry is a chunk; only a write's last chunk has its waiter
 }
 
-// arrival counts consecutive writes that arrived at the same time.
+// arrival counts consecutive writes that arrived at the same time, and whose values are of a similar size.
 type arrival struct {
 	at     time.Duration // relative to core.startTime
+	size   metric.SizeClass
 	writes uint64
 }
 
@@ -67,10 +69,11 @@ var pendingEntryPool = sync.Pool{New: func() any { return new(pendingEntry) }}
 func (p *pendingEntry) add(w *Write) {
 	p.refs = append(p.refs, waiterRef{waiter: w.Waiter, tag: w.Tag})
 	p.bytes += w.size
-	if last := len(p.arrivals) - 1; last >= 0 && p.arrivals[last].at == w.arrivedAt {
+	size := metric.SizeClassOf(len(w.Command.Value))
+	if last := len(p.arrivals) - 1; last >= 0 && p.arrivals[last].at == w.arrivedAt && p.arrivals[last].size == size {
 		p.arrivals[last].writes++
 	} else {
-		p.arrivals = append(p.arrivals, arrival{at: w.arrivedAt, writes: 1})
+		p.arrivals = append(p.arrivals, arrival{at: w.arrivedAt, size: size, writes: 1})
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results/rundir"
 )
 
@@ -18,9 +19,9 @@ func TestLeaderOfAnotherStore(t *testing.T) {
 	b := &Testbed{}
 	b.Leader = func(context.Context) (int, error) { return leader, nil }
 	before := b.Sample(t.Context())
-	assert.EqualValues(t, 2, b.Sample(t.Context()).StagesSince(before, 0).Leader)
+	assert.EqualValues(t, 2, b.Sample(t.Context()).StagesSince(before, 0, &load.Config{}).Leader)
 	leader = 3
-	assert.Zero(t, b.Sample(t.Context()).StagesSince(before, 0).Leader, "no node has led throughout")
+	assert.Zero(t, b.Sample(t.Context()).StagesSince(before, 0, &load.Config{}).Leader, "no node has led throughout")
 }
 
 func TestQuote(t *testing.T) {

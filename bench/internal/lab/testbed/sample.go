@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/procfs"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
 	labv1 "raftlab/proto/raftlab/lab/v1"
 )
@@ -114,9 +115,10 @@ func (s Sample) Total(counter string) uint64 {
 }
 
 // StagesSince summarizes the stages of requests since an earlier sample. It returns nil if no node
-// responded to one of the samples. Durations above maxDuration are discarded, unless it is 0.
-func (s Sample) StagesSince(before Sample, maxDuration time.Duration) *results.Stages {
-	return stagesBetween(before.stages, s.stages, maxDuration)
+// responded to one of the samples. Durations above maxDuration are discarded, unless it is 0. cfg is the
+// load in between.
+func (s Sample) StagesSince(before Sample, maxDuration time.Duration, cfg *load.Config) *results.Stages {
+	return stagesBetween(before.stages, s.stages, maxDuration, cfg)
 }
 
 // Since returns the resource usage of each process since an earlier sample, and the increase of the

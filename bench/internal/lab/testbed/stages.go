@@ -64,8 +64,8 @@ func (s *nodeStages) addDelta(before, after *nodeStages) bool {
 // ID. It returns nil if no node responded to one of them.
 //
 // A node that joined in between counts from its start, and a follower that restarted is omitted.
-// Durations above maxDuration are discarded, unless it is 0.
-func stagesBetween(before, after map[uint64]*nodeStages, maxDuration time.Duration) *results.Stages {
+// Durations above maxDuration are discarded, unless it is 0. cfg is the load in between.
+func stagesBetween(before, after map[uint64]*nodeStages, maxDuration time.Duration, cfg *load.Config) *results.Stages {
 	if len(before) == 0 || len(after) == 0 {
 		return nil
 	}
@@ -95,9 +95,28 @@ func stagesBetween(before, after map[uint64]*nodeStages, maxDuration time.Durati
 	}
 	stages.OnLeader = leader.distributions()
 	stages.OnFollowers = followers.distributions()
-	stages.Writes = breakdown(results.HistogramWrites, leader)
-	stages.Gets = breakdown(results.HistogramReads, leader, followers)
+	stages.Writes = breakdown([]string{results.HistogramWrites}, leader)
+	stages.Gets = breakdown([]string{results.HistogramReads}, leader, followers)
+	for size, histograms := range writesBySize(cfg) {
+		stages.Writes.SetPart(size, breakdown(histograms, leader))
+		// The stages of a get end before it reads its value, so they are the same for all sizes.
+		stages.Gets.SetPart(size, breakdown([]string{results.HistogramReads}, leader, followers))
+	}
 	return stages
+}
+
+// writesBySize returns the names of the histograms that hold the small and the large writes of a load. It returns
+// nil unless the load has both, and the nodes can tell them apart, which takes at most a factor of two.
+func writesBySize(cfg *load.Config) map[string][]string {
+	lastSmall, large := metric.SizeClassOf(int(cfg.SmallSizes().Max())), metric.SizeClassOf(cfg.Large.Size)
+	if cfg.Large.Ratio == 0 || cfg.Large.Ratio == 1 || large <= lastSmall {
+		return nil
+	}
+	var small []string
+	for class := range lastSmall + 1 {
+		small = append(small, class.Name(results.HistogramWrites))
+	}
+	return map[string][]string{results.Small: small, results.Large: {large.Name(results.HistogramWrites)}}
 }
 
 // dropAbove removes the durations above limit from the histograms, and returns how many it removed.
@@ -136,7 +155,7 @@ func findLeader(nodes map[uint64]*nodeStages) (leaderID, term uint64) {
 func (s *nodeStages) distributions() map[string]results.Distribution {
 	all := map[string]results.Distribution{}
 	for name, h := range s.histograms {
-		if n := h.Count(); n > 0 && name != results.HistogramWrites && name != results.HistogramReads {
+		if n := h.Count(); n > 0 && s.parts[name] == nil {
 			samples := load.NewHistogram()
 			for _, b := range h.Buckets {
 				samples.Record(time.Duration(b.UpperBound), b.Count)
@@ -153,15 +172,17 @@ func (s *nodeStages) distributions() map[string]results.Distribution {
 	return all
 }
 
-// breakdown returns the time that the requests in a histogram of some nodes spent in each stage, or
+// breakdown returns the time that the requests in some histograms of some nodes spent in each stage, or
 // nil if there were none.
-func breakdown(histogram string, nodes ...*nodeStages) *results.Breakdown {
+func breakdown(histograms []string, nodes ...*nodeStages) *results.Breakdown {
 	var requests metric.Snapshot
 	var stages []string
 	for _, s := range nodes {
-		if h := s.histograms[histogram]; h.Count() > 0 {
-			requests = requests.Merge(h)
-			stages = s.parts[histogram]
+		for _, name := range histograms {
+			if h := s.histograms[name]; h.Count() > 0 {
+				requests = requests.Merge(h)
+				stages = s.parts[name]
+			}
 		}
 	}
 	if len(stages) == 0 {

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/metric"
 	labv1 "raftlab/proto/raftlab/lab/v1"
@@ -61,7 +62,7 @@ func TestStagesBetween(t *testing.T) {
 	after := map[uint64]*nodeStages{
 		1: fakeNode(false, 3, 0, 30), 2: fakeNode(true, 3, 200, 0), 3: fakeNode(false, 3, 0, 40), 4: fakeNode(false, 3, 0, 1),
 	}
-	s := stagesBetween(before, after, 0)
+	s := stagesBetween(before, after, 0, &load.Config{})
 	require.NotNil(t, s)
 	require.Empty(t, s.InvalidReason)
 	require.EqualValues(t, 2, s.Leader)
@@ -95,7 +96,7 @@ func TestBreakdownOfTheSlowestRequests(t *testing.T) {
 	leader := emptyNodeStages()
 	leader.histograms[results.HistogramWrites] = writes.Snapshot()
 	leader.parts[results.HistogramWrites] = writes.Parts
-	assert.InDeltaSlice(t, []float64{100, 5000}, breakdown(results.HistogramWrites, leader).Slowest, 1e-6)
+	assert.InDeltaSlice(t, []float64{100, 5000}, breakdown([]string{results.HistogramWrites}, leader).Slowest, 1e-6)
 }
 
 func TestStagesRequireStableLeader(t *testing.T) {
@@ -114,22 +115,22 @@ func TestStagesRequireStableLeader(t *testing.T) {
 		"leader lost":      {before: nodes{1: leader, 2: follower}, after: nodes{2: follower}},
 		"leader restarted": {before: nodes{1: leader}, after: nodes{1: fakeNode(true, 3, 5, 0)}},
 	} {
-		s := stagesBetween(c.before, c.after, 0)
+		s := stagesBetween(c.before, c.after, 0, &load.Config{})
 		require.NotNil(t, s, name)
 		assert.NotEmpty(t, s.InvalidReason, name)
 		assert.Nil(t, s.OnLeader, name)
 	}
 
 	// A deposed leader may not know about its successor yet. The higher term wins.
-	s := stagesBetween(nodes{1: leader, 2: fakeNode(true, 4, 1, 0)}, nodes{1: leader, 2: fakeNode(true, 4, 2, 0)}, 0)
+	s := stagesBetween(nodes{1: leader, 2: fakeNode(true, 4, 1, 0)}, nodes{1: leader, 2: fakeNode(true, 4, 2, 0)}, 0, &load.Config{})
 	assert.Empty(t, s.InvalidReason)
 
 	// A follower that restarted is omitted.
 	after := nodes{1: leader, 2: fakeNode(false, 3, 0, 2), 3: fakeNode(false, 3, 0, 14)}
-	s = stagesBetween(nodes{1: leader, 2: follower, 3: follower}, after, 0)
+	s = stagesBetween(nodes{1: leader, 2: follower, 3: follower}, after, 0, &load.Config{})
 	require.Empty(t, s.InvalidReason, "%+v", s)
 	require.EqualValues(t, 4, s.OnFollowers["stage_step_nanos"].Count, "%+v", s)
-	if s := stagesBetween(nil, nodes{1: leader}, 0); s != nil {
+	if s := stagesBetween(nil, nodes{1: leader}, 0, &load.Config{}); s != nil {
 		t.Errorf("got %+v without an initial snapshot, want nil", s)
 	}
 }
@@ -151,7 +152,7 @@ func TestStagesExcludeSuspensions(t *testing.T) {
 	} {
 		before := map[uint64]*nodeStages{1: fakeNode(true, 3, 0, 0)}
 		after := map[uint64]*nodeStages{1: fakeNode(true, 3, 10, 0), 2: follower}
-		stages := stagesBetween(before, after, maxDuration)
+		stages := stagesBetween(before, after, maxDuration, &load.Config{})
 		got := stages.OnFollowers["reassembly_nanos"]
 		assert.InEpsilon(t, want.mean, got.Mean, 1.0/32)
 		assert.InEpsilon(t, want.p99, got.P99, 1.0/15)

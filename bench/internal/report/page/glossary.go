@@ -93,7 +93,7 @@ var raftkvTerms = []doc.Property{
 	{
 		Name: "stage",
 		Value: "A part of the latency of a write or a get. The stages add up to the mean latency of all requests, " +
-			"or to that of the slowest 1%.",
+			"or to that of the slowest 1%. If some values are large, these are the slowest of the size that is ranked.",
 	},
 	{
 		Name: "join MB/s, join keys/s",

@@ -107,18 +107,23 @@ func StageDescription(s stage.Stage) string { return describeStage(s).descriptio
 
 // StagesTitle names the stages of a subset of the requests on a path.
 func StagesTitle(path stage.Path, subset stage.Subset) string {
-	if subset == stage.SlowestRequests {
-		return fmt.Sprintf("Stages of the slowest 1%% of %ss", path)
+	if subset != stage.AllRequests {
+		return "Stages of " + slowestRequests(path, subset)
 	}
 	return fmt.Sprintf("Stages of a %s", path)
 }
 
 // requestsTake begins a sentence about the latency of a subset of the requests on a path.
 func requestsTake(path stage.Path, subset stage.Subset) string {
-	if subset == stage.SlowestRequests {
-		return fmt.Sprintf("the slowest 1%% of %ss take", path)
+	if subset != stage.AllRequests {
+		return slowestRequests(path, subset) + " take"
 	}
 	return fmt.Sprintf("a %s takes", path)
+}
+
+// slowestRequests names a subset other than all requests: "the slowest 1% of small writes".
+func slowestRequests(path stage.Path, subset stage.Subset) string {
+	return Join(" ", "the slowest 1% of", subset.Size(), string(path)+"s")
 }
 
 // Attribution says in which stage the slower of two variants loses its time. slower and faster are their names.

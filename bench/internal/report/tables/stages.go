@@ -49,8 +49,8 @@ func stallNote(v *results.Variant, ns float64) doc.Note {
 
 // SubsetHeading names a subset of the requests on a path above a column.
 func SubsetHeading(path stage.Path, subset stage.Subset) string {
-	if subset == stage.SlowestRequests {
-		return "slowest 1%"
+	if subset != stage.AllRequests {
+		return phrase.Join(" of ", "slowest 1%", subset.Size())
 	}
 	return fmt.Sprintf("all %ss", path)
 }

@@ -24,10 +24,28 @@ type Subset string
 const (
 	AllRequests     Subset = "mean"
 	SlowestRequests Subset = "slowest" // the slowest 1%
+	// These replace SlowestRequests in a load with large values, which would otherwise make up the slowest. A variant
+	// has the one whose requests it is ranked by.
+	SlowestSmall Subset = "slowest-small"
+	SlowestLarge Subset = "slowest-large"
 )
 
+// SlowestOf returns the subset with the slowest 1% of the requests of a size class, or of all if size is "".
+func SlowestOf(size string) Subset {
+	if size == "" {
+		return SlowestRequests
+	}
+	return SlowestRequests + "-" + Subset(size)
+}
+
+// Size returns the size class to which the subset is restricted, which is "small", "large" or "".
+func (s Subset) Size() string {
+	_, size, _ := strings.Cut(string(s), "-")
+	return size
+}
+
 // Subsets lists the subsets in the order of a report.
-var Subsets = []Subset{AllRequests, SlowestRequests}
+var Subsets = []Subset{AllRequests, SlowestRequests, SlowestSmall, SlowestLarge}
 
 // Stage is a part of a [Path]. The stages of a path add up to the latency that the clients see.
 type Stage string
