@@ -302,6 +302,30 @@ func TestAttributionFollowsTheMetric(t *testing.T) {
 	}
 }
 
+// The large writes make up the slowest of all, and lose their time in another stage than the small ones.
+func TestSlowestRequestsAreOfTheRankedSize(t *testing.T) {
+	stages := func(factor float64) *results.Stages {
+		all := timed(map[string]float64{"flow_control": 100 * factor})
+		all.SetPart(results.Small, timed(map[string]float64{"disk": factor}))
+		all.SetPart(results.Large, timed(map[string]float64{"flow_control": 100 * factor}))
+		return &results.Stages{Writes: all}
+	}
+	assert.Equal(t, stage.Disk, blamedStage("small-p99-latency-ns", stages(1), stages(9)))
+	assert.Empty(t, blamedStage("small-p50-latency-ns", stages(1), stages(9)))
+
+	for metric, want := range map[string]stage.Subset{
+		results.MetricP99:      stage.SlowestSmall,
+		"large-p99-latency-ns": stage.SlowestLarge,
+	} {
+		run := runtest.WithSizes(metric)
+		runtest.EditTrials(run, run.Variants[0].ID, func(t *results.Trial) { t.Stages = stages(1) })
+		v := runtest.Summarize(run).Variants[0]
+		for _, subset := range []stage.Subset{stage.SlowestRequests, stage.SlowestSmall, stage.SlowestLarge} {
+			assert.Equal(t, subset == want, v.Breakdown(stage.WritePath.Stages(), subset) != nil, "%s: %s", metric, subset)
+		}
+	}
+}
+
 // If the slowest requests of one side are withheld, the whole latency of the other would seem to be the difference.
 func TestNoAttributionWithoutTheSlowestRequests(t *testing.T) {
 	few := timed(map[string]float64{"disk": 1})
