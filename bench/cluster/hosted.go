@@ -91,7 +91,7 @@ func (c *Cluster) bootHost(id uint64) *host.Host {
 		NICBandwidth:  int64(cfg.NICBandwidth),
 		DiskBandwidth: int64(cfg.DiskBandwidth),
 		HasDisk:       cfg.Storage == node.StorageWAL,
-		FsyncLatency:  shaper.NewLogNormal(cfg.DiskDelay, cfg.DiskDelayP99, c.cfg.Seed, id),
+		FsyncLatency:  shaper.NewLatency(cfg.DiskDelay, cfg.DiskDelayP99, c.cfg.Seed, id),
 		ClientDelay:   c.cfg.ClientDelayOf(id),
 	})
 	h.SetFaults(nil, c.cfg.LinkConfig(id, laterNode).Faults())

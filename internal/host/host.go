@@ -25,7 +25,7 @@ type Hardware struct {
 	// HasDisk is false if [Host.Sync] does nothing.
 	HasDisk bool
 	// FsyncLatency is nil if an fsync takes no time.
-	FsyncLatency *shaper.LogNormal
+	FsyncLatency *shaper.Latency
 	// ClientDelay is the one-way latency of [Call].
 	ClientDelay time.Duration
 }

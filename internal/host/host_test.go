@@ -188,7 +188,7 @@ func TestClosedListenerRefusesConnections(t *testing.T) {
 
 func TestSync(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		latency := shaper.NewLogNormal(5*ms, 0, 0, 0)
+		latency := shaper.NewLatency(5*ms, 0, 0, 0)
 		h, _ := boot(t, Hardware{HasDisk: true, FsyncLatency: latency, DiskBandwidth: 4096_000})
 		sync := func(size int) time.Duration { return timeOf(func() { h.Sync(size) }) }
 		assert.Equal(t, 5*ms, sync(0))

@@ -19,7 +19,7 @@ type DiskFaults struct {
 // Disk emulates the time that fsyncs take. A [FIFO] adds the disk's bandwidth. It is safe for concurrent use.
 type Disk struct {
 	ctx     context.Context // ends all waits for good when it is canceled
-	latency *LogNormal      // may be nil
+	latency *Latency      // may be nil
 	state   atomic.Pointer[diskState]
 }
 
@@ -32,7 +32,7 @@ type diskState struct {
 }
 
 // NewDisk returns a disk without faults, which holds nothing up once ctx is done. latency may be nil.
-func NewDisk(ctx context.Context, latency *LogNormal) *Disk {
+func NewDisk(ctx context.Context, latency *Latency) *Disk {
 	d := &Disk{ctx: ctx, latency: latency}
 	d.SetFaults(DiskFaults{})
 	return d

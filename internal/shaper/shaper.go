@@ -1,5 +1,5 @@
 // Package shaper emulates network interfaces and links below a connection, in real or virtual time.
-// [FIFO] does the same for the bandwidth of a disk, and [LogNormal] for its latency.
+// [FIFO] does the same for the bandwidth of a disk, and [Latency] for its latency.
 //
 // A [Shaper] transmits one packet at a time at its bandwidth, and each packet then propagates for the
 // delay while the next one is being transmitted:

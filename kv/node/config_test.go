@@ -120,15 +120,15 @@ func TestBadSettings(t *testing.T) {
 		},
 		{
 			"disk-delay-p99=1999us disk-delay=2ms storage=wal data-dir=d",
-			"disk-delay-p99=1.999ms must be between 2ms and 29.8ms, which is 1 to 14.9 times disk-delay=2ms",
+			"disk-delay-p99=1.999ms must be between 2ms and 100ms, which is 1 to 50 times disk-delay=2ms",
 		},
 		{
-			"disk-delay-p99=29801us disk-delay=2ms storage=wal data-dir=d",
-			"disk-delay-p99=29.801ms must be between 2ms and 29.8ms, which is 1 to 14.9 times disk-delay=2ms",
+			"disk-delay-p99=100001us disk-delay=2ms storage=wal data-dir=d",
+			"disk-delay-p99=100.001ms must be between 2ms and 100ms, which is 1 to 50 times disk-delay=2ms",
 		},
 		{
 			"disk-delay-p99=1ms storage=wal data-dir=d",
-			"disk-delay-p99=1ms must be 1 to 14.9 times the mean, but disk-delay=0s; set disk-delay too",
+			"disk-delay-p99=1ms must be 1 to 50 times the mean, but disk-delay=0s; set disk-delay too",
 		},
 		{"addr=localhost", `addr="localhost" is not host:port`},
 		{"addr=localhost:70000", `addr="localhost:70000" has a port outside 0 to 65535`},

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"raftlab/internal/shaper"
 	"raftlab/kv/internal/replica"
@@ -48,9 +47,9 @@ func (c Config) Validate() error {
 	return c.ValidateLinks()
 }
 
-// validateDiskTail checks that a log-normal distribution can have the mean and the p99 of the disk.
+// validateDiskTail checks that the emulated disk can have its mean and its p99.
 func (c Config) validateDiskTail() error {
-	maxP99 := time.Duration(math.Round(shaper.MaxTailRatio * float64(c.DiskDelay)))
+	maxP99 := shaper.MaxTailRatio * c.DiskDelay
 	switch {
 	case c.DiskDelayP99 == 0, c.Storage != StorageWAL:
 	case c.DiskDelay == 0:

@@ -49,7 +49,7 @@ func (n *Node) recoverState(opts *Options) (*storage.Memory, error) {
 		Logger: n.log,
 		Load:   loadSnapshot,
 
-		Latency:           shaper.NewLogNormal(n.cfg.DiskDelay, n.cfg.DiskDelayP99, seed, n.cfg.ID),
+		Latency:           shaper.NewLatency(n.cfg.DiskDelay, n.cfg.DiskDelayP99, seed, n.cfg.ID),
 		Bandwidth:         int64(n.cfg.DiskBandwidth),
 		StateSize:         n.stateSize,
 		WrapWait:          opts.WrapDiskWait,

@@ -17,7 +17,7 @@ func TestDelayAppliesToEachFsync(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const delay = 10 * time.Millisecond
 		f := newTestDir(t)
-		f.opts.Latency = shaper.NewLogNormal(delay, 0, 0, 0)
+		f.opts.Latency = shaper.NewLatency(delay, 0, 0, 0)
 		var want time.Duration
 		f.fs.BeforeOp = func(op storagetest.Op) error {
 			if op.Kind == "sync" || op.Kind == "syncdir" {
@@ -43,7 +43,7 @@ func TestEachFsyncIsWrappedOnce(t *testing.T) {
 		const delay = 10 * time.Millisecond
 		var fsyncs, wrapped int
 		f := newTestDir(t)
-		f.opts.Latency = shaper.NewLogNormal(delay, 0, 0, 0)
+		f.opts.Latency = shaper.NewLatency(delay, 0, 0, 0)
 		f.opts.WrapWait = func(wait func()) {
 			wrapped++
 			time.Sleep(time.Second)
@@ -104,7 +104,7 @@ func TestEachFsyncDrawsItsLatencyOnce(t *testing.T) {
 		const added = 5 * time.Millisecond
 		openDisk := func() *storage.Disk {
 			opts := newTestDir(t).opts
-			opts.Latency = shaper.NewLogNormal(time.Second, 3*time.Second, 1, 1)
+			opts.Latency = shaper.NewLatency(time.Second, 3*time.Second, 1, 1)
 			return open(t, opts)
 		}
 		timeWrite := func(d *storage.Disk, index uint64) time.Duration {

@@ -31,7 +31,7 @@ type Options struct {
 	FS FS
 	// Latency, if not nil, emulates a slow device. One of its delays is added to each fsync that [Faults]
 	// would affect.
-	Latency *shaper.LogNormal
+	Latency *shaper.Latency
 	// Bandwidth, if positive, emulates a device that writes so many bytes per second. The fsync of a
 	// file waits for its dirty pages, and for those that other files have queued before them. The zeros
 	// with which the WAL preallocates a new segment are free, as if it had recycled one.

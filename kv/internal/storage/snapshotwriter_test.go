@@ -88,7 +88,7 @@ func TestSnapshotKeepsAheadOfTheWAL(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f := newTestDir(t)
 				f.opts.SegmentSize = 4 * size
-				f.opts.Latency = shaper.NewLogNormal(delay, 0, 0, 0)
+				f.opts.Latency = shaper.NewLatency(delay, 0, 0, 0)
 				f.opts.SetWriteBackSize(step)
 				d := open(t, f.opts)
 				var elapsed time.Duration
