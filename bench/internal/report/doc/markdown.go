@@ -262,7 +262,7 @@ var activeWord = regexp.MustCompile("(?i)[@#$&`]|://|www\\.|mailto:|xmpp:|gh-\\d
 
 // settingPattern matches name=value or --name=value, and a list of them that is separated by slashes. A match
 // has none of the characters that markupEscaper escapes.
-var settingPattern = regexp.MustCompile(`(?:^--|\b)[a-z][a-z-]*=[\pL\d]+(?:[.,/=-]+[\pL\d]+)*`)
+var settingPattern = regexp.MustCompile(`(?:^--|\b)[a-z][a-z\d-]*=[\pL\d]+(?:[.,/=-]+[\pL\d]+)*`)
 
 // wordPattern matches the text between spaces and the bars that would end a table cell.
 var wordPattern = regexp.MustCompile(`[^ |]+`)
