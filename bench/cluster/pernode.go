@@ -199,7 +199,7 @@ func (c *Config) ids() []uint64 {
 // ValidatePerNode checks the keys of [Config.PerNode], and the settings that result for each node and
 // each link. Nodes, Topology and Node must be set. The error is or wraps a *setting.Error.
 func (c *Config) ValidatePerNode() error {
-	keys := slices.Sorted(maps.Keys(c.PerNode))
+	keys := setting.SortedKeys(c.PerNode)
 	for _, key := range keys {
 		if err := c.validateKey(key); err != nil {
 			return err

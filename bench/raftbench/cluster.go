@@ -17,6 +17,7 @@ import (
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/results/param"
 	"raftlab/internal/cli"
 	"raftlab/internal/printable"
 	"raftlab/internal/wrap"
@@ -102,6 +103,7 @@ func newClusterCommand(targets *driver.Registry) *cobra.Command {
 	}
 	flags.Lookup("data-dir").Usage = "parent of the nodes' temporary data directories, with storage=wal " +
 		"(default: the system's temporary directory)"
+	flags.Lookup(param.DiskDelayP99.Name).Usage += " (default: twice the disk-delay of each node)"
 	flags.VarPF(coresFlag{}, "cores", "", "applies only to simulations").Hidden = true
 	for _, name := range logFlags {
 		flags.Func(name, "pass `VALUE` on to this flag of raftkv serve", func(value string) error {
@@ -122,6 +124,10 @@ func runCluster(cmd *cobra.Command, cfg cluster.Config, presets experiment.Prese
 	cli.IgnoreSIGPIPE()
 	if presets, err = applyClusterPresets(&cfg, presets, cmd.Flags()); err != nil {
 		return err
+	}
+	_, isInPreset := presets.Fields().Map()[param.DiskDelayP99.Name]
+	if !isInPreset && !cmd.Flags().Changed(param.DiskDelayP99.Name) {
+		cfg.PerNode = experiment.SetUsualDiskTails(&cfg.Node, cfg.PerNode)
 	}
 	if err := checkNodeSettings(&cfg, cmd.Flags().Changed); err != nil {
 		return err

@@ -28,21 +28,21 @@ func TestDiskTailChangesComparisons(t *testing.T) {
 			load: "--preset " + savedPreset("hashicorp-raft") +
 				" --rate 500 --disk-delay 4ms --link-delay 500us --warmup 100ms",
 			from: "--inflight-messages 2", to: "--inflight-messages 128",
-			constant: "-d 2500ms", wantConstant: interval{lo: 0.95, hi: 1.05},
+			constant: "-d 2500ms --disk-delay-p99 0", wantConstant: interval{lo: 0.95, hi: 1.05},
 			tail: "-d 4s --disk-delay-p99 13200us", wantTail: interval{lo: 1.15, hi: 4},
 		},
 		"pipelining gains less": {
 			metric: results.MetricThroughput,
 			load:   "--storage wal -c 8 --disk-delay 4ms --link-delay 250us --warmup 100ms",
 			from:   "--inflight-messages 2", to: "--inflight-messages 128",
-			constant: "-d 240ms", wantConstant: interval{lo: 1.4, hi: 1.6}, // three fsyncs against two
+			constant: "-d 240ms --disk-delay-p99 0", wantConstant: interval{lo: 1.4, hi: 1.6}, // three fsyncs against two
 			tail: "-d 1s --disk-delay-p99 13200us", wantTail: interval{lo: 0.75, hi: 1.35},
 		},
 		"adaptive batching gains less": {
 			metric: results.MetricThroughput,
 			load:   "--storage wal -c 8 --disk-delay 10ms --warmup 400ms",
 			from:   "--batching greedy", to: "--batching adaptive",
-			constant: "-d 200ms", wantConstant: interval{lo: 1.85, hi: 2.05}, // two fsyncs against one
+			constant: "-d 200ms --disk-delay-p99 0", wantConstant: interval{lo: 1.85, hi: 2.05}, // two fsyncs against one
 			tail: "-d 1s --disk-delay-p99 33ms", wantTail: interval{lo: 1.3, hi: 1.85},
 		},
 	}, "pipelining gains less") {

@@ -218,7 +218,7 @@ func TestDefaultsInHelpAreTrue(t *testing.T) {
 		used[s.Name] = s.String()
 	}
 
-	inWords := []string{"rate", "conns", "server-bin", "memory-limit", "profile-duration"}
+	inWords := []string{"rate", "conns", "server-bin", "memory-limit", "profile-duration", "disk-delay-p99"}
 	defaults := defaultsInHelp(t, "help", "run")
 	for _, s := range new(experiment.DefaultSettings(withLibraries())).All() {
 		if note := defaultNote.FindStringSubmatch(s.Usage); note != nil {

@@ -1,6 +1,8 @@
 package setting
 
 import (
+	"cmp"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -8,6 +10,14 @@ import (
 
 // A key is the name of a setting, optionally followed by the IDs of the nodes to which it applies, as
 // in link-delay@4+5.
+
+// SortedKeys returns the keys of a map in the order of their settings' names, so that disk-delay@3 precedes
+// disk-delay-p99@3, which depends on it.
+func SortedKeys[V any](values map[string]V) []string {
+	return slices.SortedFunc(maps.Keys(values), func(a, b string) int {
+		return cmp.Or(cmp.Compare(NameOf(a), NameOf(b)), cmp.Compare(a, b))
+	})
+}
 
 // NameOf returns the name of the setting in a key: link-delay for link-delay@4+5 and for link-delay.
 func NameOf(key string) string {

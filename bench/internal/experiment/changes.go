@@ -92,7 +92,7 @@ func (m *Matrix) Changes(counters map[string]uint64) []Change {
 		switch {
 		case s.Name == param.DiskDelayP99.Name:
 		case s.Name == param.DiskDelay.Name: // a faster disk keeps the shape of its distribution
-			tail := v.relaxed(param.DiskDelayP99.Name, hardwareFactor)
+			tail := slices.DeleteFunc(v.relaxed(param.DiskDelayP99.Name, hardwareFactor), v.requested.settings.hasDefaultTail)
 			add(s.Role, append(v.relaxed(s.Name, hardwareFactor), tail...), true)
 		case s.Role == setting.RoleHardware:
 			add(s.Role, v.relaxed(s.Name, hardwareFactor), true)

@@ -7,6 +7,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"raftlab/kv/setting"
 )
 
 // diskDelays lists the disk-delay of each node of each variant.
@@ -51,17 +53,52 @@ include: [{disk-delay: 0s}, {batching: none}]`))
 	assert.Equal(t, "[0s] [1ms]", diskDelays(t, m))
 }
 
+func TestFsyncsVaryByDefault(t *testing.T) {
+	const wal = "topology=simulated storage=wal "
+	for flags, want := range map[string]string{
+		wal:                          "[2ms 2ms 2ms]",
+		wal + "disk-delay=0,4ms":     "[0s 0s 0s] [8ms 8ms 8ms]",
+		wal + "disk-delay@3=0,10ms":  "[2ms 2ms 0s] [2ms 2ms 20ms]",
+		wal + "disk-delay-p99@2=0":   "[2ms 0s 2ms]",
+		wal + "disk-delay-p99=0,3ms": "[0s 0s 0s] [3ms 3ms 3ms]",
+
+		wal + "disk-delay@2+3=5ms disk-delay-p99@3=30ms": "[2ms 10ms 30ms]",
+		wal + "disk-delay@3=5ms disk-delay-p99=0":        "[0s 0s 0s]",
+		"topology=simulated storage=memory,wal":          "[0s 0s 0s] [2ms 2ms 2ms]",
+		"storage=memory,wal disk-delay@3=5ms":            "[0s 0s 0s] [0s 0s 10ms]",
+		"storage=wal":                                    "[0s 0s 0s]",
+		"storage=wal disk-delay=3ms":                     "[6ms 6ms 6ms]",
+	} {
+		m, err := expandWith(t, "load", strings.Fields("link-delay=1ms "+flags)...)
+		require.NoError(t, err, flags)
+		assert.Empty(t, m.Skipped, flags)
+		var variants []string
+		for _, v := range m.Measured() {
+			var tails []string
+			for i, cfg := range v.Spec().NodeConfigs() {
+				recorded := v.Config[setting.KeyFor(v.Config, "disk-delay-p99", uint64(i)+1)]
+				assert.Equal(t, cfg.DiskDelayP99.String(), recorded, "a run must record what it has measured")
+				tails = append(tails, recorded)
+			}
+			variants = append(variants, fmt.Sprint(tails))
+		}
+		assert.Equal(t, want, strings.Join(variants, " "), flags)
+	}
+}
+
 func TestDiskTailMustSuitTheMeanOfEachNode(t *testing.T) {
 	const wal = "topology=simulated storage=wal "
 	for flags, want := range map[string]string{
-		wal + "disk-delay-p99=1ms,14900us":                                "",
+		wal + "disk-delay-p99=1ms,50ms":                                   "",
 		wal + "disk-delay-p99=3ms disk-delay@3=9ms disk-delay-p99@3=27ms": "",
 		wal + "disk-delay-p99=3ms disk-delay@3=0 disk-delay-p99@3=0":      "",
 		wal + "disk-delay-p99@2+3=3ms":                                    "",
 
-		wal + "disk-delay-p99=15ms":                 "disk-delay-p99=15ms must be between 1ms and 14.9ms",
-		wal + "disk-delay-p99@2=15ms":               "node 2: disk-delay-p99=15ms must be between 1ms and 14.9ms",
-		wal + "disk-delay-p99=3ms disk-delay@3=9ms": "node 3: disk-delay-p99=3ms must be between 9ms and 134.1ms",
+		wal + "disk-delay-p99=51ms":                 "disk-delay-p99=51ms must be between 1ms and 50ms",
+		wal + "disk-delay-p99@2=51ms":               "node 2: disk-delay-p99=51ms must be between 1ms and 50ms",
+		wal + "disk-delay-p99=3ms disk-delay@3=9ms": "node 3: disk-delay-p99=3ms must be between 9ms and 450ms",
+		wal + "disk-delay@4=3ms":                    "disk-delay@4=3ms refers to node 4", // and not its default tail
+		wal + "disk-delay@3=201ms":                  "disk-delay=201ms",
 		wal + "disk-delay-p99=3ms disk-delay=0":     "but disk-delay=0s",
 		"storage=wal disk-delay-p99=3ms":            "but disk-delay=0s",
 		"topology=simulated disk-delay-p99=3ms":     "disk-delay-p99=3ms has no effect without storage=wal",
@@ -81,7 +118,7 @@ func TestDiskTailInLists(t *testing.T) {
 	require.NoError(t, err)
 	assert.Equal(t, "[1ms 1ms 1ms] [2ms 2ms 2ms]", diskDelays(t, m))
 	require.Len(t, m.Skipped, 1)
-	assert.Contains(t, m.Skipped[0].Reason, "disk-delay-p99=3ms must be between 4ms and 59.6ms")
+	assert.Contains(t, m.Skipped[0].Reason, "disk-delay-p99=3ms must be between 4ms and 200ms")
 
 	m, err = expandWith(t, "load", "topology=simulated", "storage=memory,wal", "disk-delay-p99=3ms")
 	require.NoError(t, err)

@@ -34,8 +34,8 @@
 // Start reading at [Expand] in matrix.go. Each combination of the axes is a candidate, which goes
 // through these steps:
 //
-//  1. It gets the values that the user left open: from a YCSB workload (workload.go), for simulated
-//     hardware (simulated.go), and to suit its value size and its rate (sizing.go).
+//  1. It gets the values that the user left open: from a YCSB workload (workload.go), for emulated
+//     hardware (simulated.go, disktail.go), and to suit its value size and its rate (sizing.go).
 //  2. It is skipped if it cannot work (package feasibility).
 //  3. The matrix as a whole is rejected if it would not measure what was asked for. The checks
 //     concern simulations (simulated.go), other stores (support.go, subject.go), settings without

@@ -17,7 +17,7 @@ import (
 
 const needsLeadership = "an event that changes the leader, because it applies only to followers, which do not use it"
 
-func (s *Settings) perNodeKeys() []string { return slices.Sorted(maps.Keys(s.Cluster.PerNode)) }
+func (s *Settings) perNodeKeys() []string { return setting.SortedKeys(s.Cluster.PerNode) }
 
 // lookupPerNode implements Lookup for a key that names nodes. The result is bound to a copy of its
 // value, which is that of all nodes if the key has not been set.
@@ -105,7 +105,7 @@ func checkNamedNodes(candidates []candidate) error {
 			}
 		}
 	}
-	for _, key := range slices.Sorted(maps.Keys(largest)) {
+	for _, key := range setting.SortedKeys(largest) {
 		if err := largest[key].ValidateNamedNodes(key); err != nil {
 			return &results.UsageError{Err: err}
 		}

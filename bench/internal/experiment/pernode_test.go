@@ -128,7 +128,7 @@ func TestSmallerClusterKeepsTheSettingsOfItsOwnNodes(t *testing.T) {
 		"client-delay@5":   "map[]",
 		"disk-delay@1+5":   "map[disk-delay@1:1ms]",
 	} {
-		m, err := expandLines("vary: {nodes: [3, 5]}; fixed: {storage: wal, " + key + ": 1ms}")
+		m, err := expandLines("vary: {nodes: [3, 5]}; fixed: {storage: wal, disk-delay-p99: 0, " + key + ": 1ms}")
 		require.NoError(t, err, key)
 		require.Len(t, m.Measured(), 2, key)
 		assert.Empty(t, m.Skipped, key)

@@ -70,7 +70,7 @@ func formatReference(t *testing.T) string {
 		{
 			title: "Nodes",
 			intro: "These are flags of both `raftkv serve` and `raftbench`. The defaults are those of `raftkv serve`,\n" +
-				"from which [`raftbench` differs in `storage`, `codec` and `disk-delay`](benchmarks.md#the-defaults).",
+				"from which [`raftbench` differs in `storage`, `codec` and the emulated disk](benchmarks.md#the-defaults).",
 			configs: []any{&server.Node},
 		},
 		{

@@ -17,6 +17,7 @@ const (
 
 // setDefaultHardware applies these defaults to a simulation or a library, except where the given fields have a value
 // for all nodes. With sync=never, the disk is just as slow, because a node still syncs its snapshots.
+// In every topology, it lets emulated fsyncs vary.
 func (c *candidate) setDefaultHardware(given Fields) {
 	s := &c.settings
 	isSimulated := s.Cluster.Topology == cluster.Simulated
@@ -27,6 +28,7 @@ func (c *candidate) setDefaultHardware(given Fields) {
 	if hasNoDisk && s.Uses(param.DiskDelay.Name) && !given.has(param.DiskDelay.Name) {
 		s.Node.DiskDelay = simulatedDiskDelay
 	}
+	s.derivesDiskTails = !given.has(param.DiskDelayP99.Name)
 }
 
 // groupBySimulation makes the topology a condition if only some variants are simulated. A simulation would

@@ -11,6 +11,7 @@ import (
 
 // Spec returns the typed form of the settings. It has no Preload, which depends on the experiment.
 func (s *Settings) Spec() *variant.Spec {
+	s = s.withDiskTails()
 	d := s.driver()
 	spec := &variant.Spec{
 		Driver:   d,

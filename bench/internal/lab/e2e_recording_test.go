@@ -44,7 +44,7 @@ func TestRecordingMatchesArithmetic(t *testing.T) {
 	const linkDelay, diskDelay = 10 * time.Millisecond, 30 * time.Millisecond
 	const hopJitter = simnet.MeanHopDelay - simnet.MinHopDelay // a link-delay is the mean
 	rec, r := record(t, "clients: 1, value-size: 1MiB, chunk-size: 256KiB, link-delay: 10ms, "+
-		"storage: wal, disk-delay: 30ms")
+		"storage: wal, disk-delay: 30ms, disk-delay-p99: 0")
 	assert.Equal(t, []uint64{1, 2, 3}, rec.Nodes)
 	assert.Empty(t, rec.Lost)
 

@@ -12,6 +12,7 @@ import (
 	"raftlab/bench/internal/experiment/arithmetic"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results/param"
+	"raftlab/internal/shaper"
 	"raftlab/internal/timer"
 )
 
@@ -26,8 +27,10 @@ const (
 	windowSnapshots = 3
 	// windowFsyncs puts ten fsyncs of a disk above its p99. The writes that share one count as a single sample.
 	windowFsyncs = 1000
-	// fsyncsForMean keeps the error of their mean below 10%, if their standard deviation is below the mean.
+	// fsyncsForMean keeps the standard error of their mean near 3%, if their p99 is twice that mean.
 	fsyncsForMean = 100
+	// maxFsyncError limits that error for a disk with a long tail, which needs more fsyncs than either of these.
+	maxFsyncError = 0.1
 
 	// The counters are read whenever the load has aged by a twentieth, which is twice as often as it checks them.
 	rareEventPollDivisor = 20
@@ -86,10 +89,10 @@ func (t *trial) newRareEventMonitor(ctx context.Context) *rareEventMonitor {
 		case s.Design != nil && period != nil:
 			m.addDisk(n, 0, period)
 		}
-		hasTail := own.DiskDelayP99 > own.DiskDelay
+		variation := shaper.NewLatency(own.DiskDelay, own.DiskDelayP99, 0, 0).Variation()
 		delaysWrites := cfg.Writes() && own.Sync != param.SyncNever.Value && own.DiskDelay <= quorum.DiskDelay
-		if hasTail && delaysWrites {
-			m.addTail(n, fsyncs)
+		if variation > 0 && delaysWrites {
+			m.addTail(n, max(fsyncs, uint64(variation*variation/(maxFsyncError*maxFsyncError))))
 		}
 	}
 	m.before = m.statuses(ctx)

@@ -83,7 +83,7 @@ func (m *model) decidingRoundTrip(f *member) float64 {
 
 // decidingFsync returns the expected delay of a follower's fsync if it completes the quorum.
 func (m *model) decidingFsync(f *member) float64 {
-	return shaper.NewLogNormal(f.DiskDelay, f.DiskDelayP99, 0, 0).Quantile(m.decidingQuantile()).Seconds()
+	return shaper.NewLatency(f.DiskDelay, f.DiskDelayP99, 0, 0).Quantile(m.decidingQuantile()).Seconds()
 }
 
 // writeLatency returns the steps of a write that waits for no other.

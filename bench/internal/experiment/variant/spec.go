@@ -16,6 +16,7 @@ import (
 	"raftlab/bench/internal/results/eventscript"
 	"raftlab/bench/target"
 	"raftlab/kv/node"
+	"raftlab/kv/setting"
 )
 
 // Spec is a target, its load and its events. Except for Driver and Client.SystemSettings, it can be sent to another
@@ -69,6 +70,15 @@ func (s *Spec) Clone() *Spec {
 	return &clone
 }
 
+// WithConstantFsyncs returns a clone in which each fsync takes the mean time.
+func (s *Spec) WithConstantFsyncs() *Spec {
+	clone := s.Clone()
+	clone.Node.DiskDelayP99 = 0
+	clone.Cluster.Node.DiskDelayP99 = 0
+	maps.DeleteFunc(clone.Cluster.PerNode, func(key, _ string) bool { return setting.NameOf(key) == "disk-delay-p99" })
+	return clone
+}
+
 // InProcess reports whether the nodes run inside this process, in real time.
 func (s *Spec) InProcess() bool { return s.Cluster.Topology == cluster.InProcess }
 
@@ -112,7 +122,7 @@ func (s *Spec) HasFollowers() bool {
 
 // FirstNamingNodes returns a setting or an event that names a node by its ID, as the user would write it, or "".
 func (s *Spec) FirstNamingNodes() string {
-	if keys := slices.Sorted(maps.Keys(s.Cluster.PerNode)); len(keys) > 0 {
+	if keys := setting.SortedKeys(s.Cluster.PerNode); len(keys) > 0 {
 		return keys[0] + "=" + s.Cluster.PerNode[keys[0]]
 	}
 	isID := func(node string) bool {

@@ -17,6 +17,8 @@ import (
 type predictor struct {
 	matrix   *experiment.Matrix
 	baseline results.Arithmetic
+	// inStep is the arithmetic of the baseline if its fsyncs were constant.
+	inStep results.Arithmetic
 
 	// At most one of these is positive: the throughput or the p99 of the baseline, whichever judges it. Neither is
 	// if no formula applies, as for a catch-up or a load that fails.
@@ -27,7 +29,7 @@ type predictor struct {
 // the given metric.
 func newPredictor(m *experiment.Matrix, baseline *results.Trial, metric string) predictor {
 	v := &m.Variants[0]
-	p := predictor{matrix: m, baseline: arithmetic.Of(v.Spec())}
+	p := predictor{matrix: m, baseline: arithmetic.Of(v.Spec()), inStep: arithmetic.Of(v.Spec().WithConstantFsyncs())}
 	// The formulas do not tell how a change divides the latency between small and large or reads and writes.
 	isUniform := len(v.OperationTypes()) == 0
 	switch {
@@ -82,16 +84,19 @@ func (p *predictor) mayRival(c experiment.Change, speedup float64) bool {
 
 // ceilingRatio returns the factor by which a change raises the lowest ceiling. It returns 1 if the
 // baseline has no ceiling, and otherwise 0 if the change is invalid.
+//
+// It takes the fsyncs to be constant. Writes also queue behind fsyncs that vary, but no formula then gives a bound for
+// that, and the ceiling would hide what such a queue costs.
 func (p *predictor) ceilingRatio(c experiment.Change) float64 {
-	before, hasCeiling := p.baseline.MaxThroughput()
+	before, hasCeiling := p.inStep.MaxThroughput()
 	if !hasCeiling {
 		return 1
 	}
-	a, ok := p.arithmeticAfter(c)
+	spec, ok := p.matrix.SpecAfter(c)
 	if !ok {
 		return 0
 	}
-	return ceilingOf(&a) / before
+	return ceilingOf(new(arithmetic.Of(spec.WithConstantFsyncs()))) / before
 }
 
 // predictsGain reports whether the arithmetic predicts a gain from a change. Headroom is a weaker

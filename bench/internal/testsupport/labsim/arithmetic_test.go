@@ -170,13 +170,16 @@ func TestThroughputIsNearTheLowestCeiling(t *testing.T) {
 // simulateClosedLoop returns the lowest ceiling of a closed loop, its throughput, and the flags of its run.
 func simulateClosedLoop(t *testing.T, values map[string]string) (results.Ceiling, float64, string) {
 	t.Helper()
-	settings := experiment.DefaultSettings(experiment.NewRegistry())
+	e, err := experiment.Load(experiment.PlainLoad, experiment.NewRegistry())
+	require.NoError(t, err)
 	var flags string
 	for _, key := range slices.Sorted(maps.Keys(values)) {
-		require.NoError(t, settings.Set(key, values[key]))
+		require.NoError(t, e.Set(key, values[key]))
 		flags += fmt.Sprintf("--%s=%s ", key, values[key])
 	}
-	spec := settings.Spec()
+	m, err := experiment.Expand(e)
+	require.NoError(t, err, flags)
+	spec := m.Variants[0].Spec()
 	ceilings := arithmetic.Of(spec).Ceilings
 	require.NotEmpty(t, ceilings, flags)
 

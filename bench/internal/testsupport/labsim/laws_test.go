@@ -256,6 +256,9 @@ func (c *lawChecker) checkLittle(opsPerS, meanNs, resolution float64, trials ...
 func (c *lawChecker) checkPath(v *answer.VariantSummary, path stage.Path, trials []*results.Trial) {
 	minWrite, minGet := c.minLatencies()
 	minLatency := minWrite
+	if c.fsyncsVary { // a single one can be arbitrarily short
+		minLatency -= c.diskDelay
+	}
 	operations := []string{"put", "small-put", "large-put", "insert"}
 	isWholeLoad := c.readRatio == 0
 	if path == stage.GetPath {

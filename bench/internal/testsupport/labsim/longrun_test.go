@@ -144,6 +144,14 @@ func TestWindowCountsFsyncsThatVary(t *testing.T) {
 	}
 }
 
+// A thousand fsyncs would have about a dozen stalls, and a mean with a standard error of 22%.
+func TestWindowCountsMoreFsyncsIfTheyStall(t *testing.T) {
+	testutil.SkipIfShort(t)
+	trial, _ := simulate(t, "--nodes 1 -c 1 --keys 1 --storage wal --disk-delay 10ms --disk-delay-p99 500ms --seed 1")
+	assert.Greater(t, trial.Counters["wal_fsyncs"], uint64(4000))
+	assert.InEpsilon(t, 100, trial.OpsPerS, 0.3) // three standard errors
+}
+
 func TestLongRunOfRareEvents(t *testing.T) {
 	testutil.SkipUnlessSoak(t)
 	for _, flags := range []string{lossyLoad, snapshotLoad, rareLossLoad} {

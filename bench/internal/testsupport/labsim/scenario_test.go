@@ -36,7 +36,7 @@ type scenario struct {
 	// These are 0 if the hardware has no such limit. Bandwidths are in bytes per second.
 	linkBandwidth, nicBandwidth, diskBandwidth    float64
 	clientDelay, linkDelay, linkJitter, diskDelay time.Duration
-	hasWAL                                        bool
+	hasWAL, fsyncsVary                            bool
 
 	events []event
 	flags  []string // of raftbench run
@@ -69,6 +69,9 @@ func newScenario(seed uint64) *scenario {
 			}
 			s.flags = append(s.flags, "--cores", cores)
 			s.drawTCP(r)
+			if s.fsyncsVary = seed%2 == 1; !s.fsyncsVary && s.diskDelay > 0 {
+				s.flags = append(s.flags, "--disk-delay-p99", "0")
+			}
 			if slices.Contains(s.flags, "--link-loss") {
 				s.set("warmup", time.Second) // the default waits for dozens of losses, which these laws do not need
 			}
@@ -269,7 +272,7 @@ func (s *scenario) followersInQuorum() float64 { return float64(s.nodes / 2) }
 
 // minLatencies returns the time that the delays of the hardware add to every write and to every
 // get. A follower writes to its disk before it acknowledges, so a write waits for a link and a disk
-// in sequence.
+// in sequence. If fsyncs vary, this has their mean.
 func (s *scenario) minLatencies() (write, get time.Duration) {
 	quorum := minRoundTrip(s.linkDelay - s.linkJitter)
 	write = minRoundTrip(s.clientDelay) + quorum + s.diskDelay
