@@ -8,6 +8,7 @@ import (
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/warning"
 	"raftlab/internal/humanize"
+	"raftlab/internal/xslices"
 )
 
 // withholds reports whether a metric is a percentile that the trials cannot support. It then has no estimate and no
@@ -34,15 +35,29 @@ func (s *Samples) samplesBehind(metric string) (actual, needed uint64) {
 	return actual, answer.SamplesFor(rule.Quantile)
 }
 
-// knownPercentile returns a metric, unless it is a percentile that a variant of the group withholds, or has missed
-// the snapshots of. The next lower one that they all have then stands in for it, or else the maximum.
+// knownPercentile returns a metric, unless it is a percentile that a variant of the group withholds, or whose
+// snapshots they have all missed. The next lower one that they all have then stands in for it, or else the maximum.
 func (a *Analyzer) knownPercentile(g *results.Group, metric string) string {
+	var variants []*Samples
+	for _, id := range g.Members() {
+		if v := a.samples[id]; v.keepsUp() {
+			variants = append(variants, v)
+		}
+	}
 	return standIn(metric, func(percentile string) bool {
-		return slices.ContainsFunc(g.Members(), func(id string) bool {
-			v := a.samples[id]
-			return v.keepsUp() && (v.withholds(percentile) || checkSnapshots(percentile, v) != nil)
-		})
+		withholds := func(v *Samples) bool { return v.withholds(percentile) }
+		return slices.ContainsFunc(variants, withholds) || needsStandIn(metric, percentile, variants...)
 	})
+}
+
+// needsStandIn reports whether all variants have missed the snapshots that decide a metric, and some have only a bound
+// for a percentile. Nothing can stand in if only some have missed them, because snapshots also move the lower
+// percentiles a little, which would pass for a difference between the variants.
+func needsStandIn(metric, percentile string, variants ...*Samples) bool {
+	lacks := func(metric string) func(*Samples) bool {
+		return func(v *Samples) bool { return checkSnapshots(metric, v) != nil }
+	}
+	return xslices.All(variants, lacks(metric)) && slices.ContainsFunc(variants, lacks(percentile))
 }
 
 // standIn returns the highest percentile up to a metric that is not unknown, or else the maximum. It returns the

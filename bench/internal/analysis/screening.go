@@ -26,10 +26,8 @@ func (a *Analyzer) Speedups(id string) (primary, secondary Speedup) {
 	v := a.samples[id]
 	g := a.Run.Design.GroupOf(id)
 	baseline := a.samples[g.Baseline]
-	isBound := func(metric string) bool {
-		return cmp.Or(checkSnapshots(metric, v), checkSnapshots(metric, baseline)) != nil
-	}
-	metric := standIn(a.goalMetric(g), isBound) // the trials that follow have more samples, but no more snapshots
+	goal := a.goalMetric(g) // the trials that follow have more samples, but no more snapshots
+	metric := standIn(goal, func(percentile string) bool { return needsStandIn(goal, percentile, v, baseline) })
 	same := Speedup{Factor: 1}
 	switch {
 	case v.FindProblem(metric, baseline) != nil:
@@ -40,7 +38,8 @@ func (a *Analyzer) Speedups(id string) (primary, secondary Speedup) {
 
 	speedup := func(metric string) Speedup {
 		value, usual := v.statistic(metric).Value, baseline.statistic(metric).Value
-		if hasValues := value > 0 && usual > 0; !hasValues || isBound(metric) {
+		isBound := cmp.Or(checkSnapshots(metric, v), checkSnapshots(metric, baseline)) != nil
+		if hasValues := value > 0 && usual > 0; !hasValues || isBound {
 			return same
 		}
 		s := Speedup{Metric: metric, Factor: usual / value}

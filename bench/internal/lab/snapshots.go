@@ -20,10 +20,10 @@ const (
 	p999 = 0.999
 )
 
-// reachesInto reports whether snapshots hold up all the requests above a quantile. The maximum counts as the highest
-// percentile, because it is expected to grow with the window.
+// reachesInto reports whether snapshots hold up most of the requests above a quantile. The maximum counts as the
+// highest percentile, because it is expected to grow with the window.
 func reachesInto(snapshots arithmetic.Snapshots, quantile float64) bool {
-	return snapshots.Share >= 1-min(quantile, p999)
+	return snapshots.Share > (1-min(quantile, p999))/2
 }
 
 // snapshotPeriod returns the value for [load.RareEvent.Period], which is nil if no window has to wait for a snapshot.
