@@ -122,7 +122,8 @@ func TestStagesRequireStableLeader(t *testing.T) {
 	}
 
 	// A deposed leader may not know about its successor yet. The higher term wins.
-	s := stagesBetween(nodes{1: leader, 2: fakeNode(true, 4, 1, 0)}, nodes{1: leader, 2: fakeNode(true, 4, 2, 0)}, 0, &load.Config{})
+	s := stagesBetween(nodes{1: leader, 2: fakeNode(true, 4, 1, 0)}, nodes{1: leader, 2: fakeNode(true, 4, 2, 0)},
+		0, &load.Config{})
 	assert.Empty(t, s.InvalidReason)
 
 	// A follower that restarted is omitted.

@@ -24,8 +24,8 @@ type Subset string
 const (
 	AllRequests     Subset = "mean"
 	SlowestRequests Subset = "slowest" // the slowest 1%
-	// These replace SlowestRequests in a load with large values, which would otherwise make up the slowest. A variant
-	// has the one whose requests it is ranked by.
+	// SlowestSmall and SlowestLarge replace SlowestRequests in a load with large values, which would otherwise make
+	// up the slowest. A variant has the one whose requests it is ranked by.
 	SlowestSmall Subset = "slowest-small"
 	SlowestLarge Subset = "slowest-large"
 )
