@@ -40,7 +40,7 @@ func (h peerHandler) Identity() transport.Identity {
 		NodeID:      h.member.self.GetId(),
 		Incarnation: h.member.self.GetIncarnation(),
 		PeerAddress: h.member.self.GetPeerAddress(),
-		SoleMember:  leadsAlone && h.guard.listeningTimeLeft() > 0,
+		SoleMember:  leadsAlone,
 	}
 }
 

@@ -36,7 +36,7 @@ const (
 //     until then: it serves no clients and drops all Raft messages, but it says who it is.
 //
 // Both apply only to a node that is starting. Once it has served with a leader, its cluster has a
-// quorum, and nothing that a node of another cluster does can stop it.
+// quorum, and the guard no longer stops it. See [transport.Identity.SoleMember] for what still can.
 type splitGuard struct {
 	cfg     Config
 	log     *slog.Logger

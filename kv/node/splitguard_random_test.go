@@ -5,6 +5,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -123,7 +124,9 @@ func (w *splitWatcher) check(r *run) {
 	state := w.watched[r]
 	if !r.isRunning() {
 		if err := r.Err(); err != nil && !errors.Is(err, ErrRemoved) && !state.hasExited {
-			require.False(w.t, state.hasWritten, "host %d was healthy, and exited: %v", r.host, err)
+			// A cluster of one gives way to another that knows its ID at this address, which ends a split.
+			givesWay := len(r.Membership().GetNodes()) == 1 && strings.Contains(err.Error(), "restarted without its data")
+			require.False(w.t, state.hasWritten && !givesWay, "host %d was healthy, and exited: %v", r.host, err)
 			state.hasExited = true
 			w.counts.exited++
 		}

@@ -387,15 +387,17 @@ func TestMemberMovesWithItsJoin(t *testing.T) {
 	}
 }
 
-// The stray node has no join, and its cluster knows the ID and the address of the member.
-func TestStrayNodeDoesNotStopASoleMember(t *testing.T) {
-	atSite(t, func(_ *testing.T, s *site) {
+// Nobody has called while the node formed its second cluster, but the first one knows its ID and its address.
+func TestSoleMemberGivesWayOnceItsFirstClusterReturns(t *testing.T) {
+	atSite(t, func(t *testing.T, s *site) {
 		s.fixedIDs = true
-		s.form(elsewhere, []uint64{1}, 1, 2)
+		s.form(home, []uint64{1}, 1, 2)
 		s.kill(1, 2)
-		id := s.form(home, []uint64{1}, 1)
-		s.start(2, elsewhere)
-		s.requireService(id, 1)
+		s.form(elsewhere, []uint64{1}, 1)
+		time.Sleep(settlingTime)
+		s.start(2, home)
+		time.Sleep(settlingTime)
+		assert.ErrorContains(t, s.runs[1].Err(), "/elsewhere")
 	})
 }
 
