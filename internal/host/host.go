@@ -44,10 +44,11 @@ type Host struct {
 	responses *responseQueue                // nil if the interface is unlimited
 	abandoned atomic.Pointer[chan struct{}] // closed and replaced by AbandonCalls
 
-	disk     *shaper.Disk
-	queue    *shaper.FIFO // nil if the disk's bandwidth is unlimited
-	diskBusy metric.BusyTime
-	fsyncs   atomic.Uint64
+	disk           *shaper.Disk
+	queue          *shaper.FIFO // nil if the disk's bandwidth is unlimited
+	diskBusy       metric.BusyTime
+	fsyncs         atomic.Uint64
+	fsyncDeviation atomic.Int64
 
 	mu      sync.Mutex
 	sockets map[net.Conn]bool // the open ones; nil once the host has been killed
@@ -131,10 +132,13 @@ func (h *Host) Sync(size int) {
 		if h.queue != nil {
 			h.disk.AwaitTransfer(h.queue.Enqueue(roundUpToPage(size)))
 		}
-		h.disk.AwaitFsync()
+		h.fsyncDeviation.Store(int64(h.disk.AwaitFsync()))
 	})
 	h.fsyncs.Add(1)
 }
+
+// FsyncDeviation returns by how much the latency of the latest fsync has exceeded the mean. It may be negative.
+func (h *Host) FsyncDeviation() time.Duration { return time.Duration(h.fsyncDeviation.Load()) }
 
 // roundUpToPage returns what a disk transfers for a write of size bytes.
 func roundUpToPage(size int) int64 {

@@ -52,12 +52,14 @@ func (d *Disk) AwaitTransfer(transferredAt time.Time) {
 	_ = timer.SleepPrecisely(d.ctx, time.Until(transferredAt)) // fails only if the disk must stop waiting
 }
 
-// AwaitFsync waits for as long as one fsync takes.
-func (d *Disk) AwaitFsync() {
+// AwaitFsync waits for as long as one fsync takes. It returns by how much the latency that it has drawn exceeds
+// the mean, which may be negative.
+func (d *Disk) AwaitFsync() (deviation time.Duration) {
 	start := time.Now()
 	var latency time.Duration // outlasts a change of the faults
 	if d.latency != nil {
 		latency = d.latency.Draw()
+		deviation = latency - d.latency.mean
 	}
 	for d.ctx.Err() == nil {
 		state := d.state.Load()
@@ -67,7 +69,8 @@ func (d *Disk) AwaitFsync() {
 		}
 		delay := latency + state.Delay
 		if delay == 0 || timer.SleepPrecisely(state.ctx, delay-time.Since(start)) == nil {
-			return
+			break
 		}
 	}
+	return deviation
 }

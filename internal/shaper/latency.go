@@ -29,6 +29,7 @@ const (
 // Latency is a source of delays with a given mean and p99, such as those of a disk's fsyncs. They are log-normal if
 // they can be, and otherwise a mixture of short delays and rare stalls. It is safe for concurrent use.
 type Latency struct {
+	mean         time.Duration
 	usual, stall logNormal
 	stallShare   float64 // 0 without stalls
 
@@ -40,7 +41,7 @@ type Latency struct {
 // mean and [MaxTailRatio] times the mean, or be 0. With 0 or the mean, every delay is the mean. The seed and
 // the stream determine the sequence, which is independent of that of any other pair.
 func NewLatency(mean, p99 time.Duration, seed, stream uint64) *Latency {
-	l := &Latency{usual: logNormal{mean: float64(mean)}}
+	l := &Latency{mean: mean, usual: logNormal{mean: float64(mean)}}
 	switch ratio := float64(p99) / float64(mean); {
 	case p99 <= mean:
 		return l
@@ -65,7 +66,7 @@ func NewLatency(mean, p99 time.Duration, seed, stream uint64) *Latency {
 // Draw returns the next delay.
 func (l *Latency) Draw() time.Duration {
 	if l.rand == nil {
-		return l.usual.at(0)
+		return l.mean
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -90,7 +91,7 @@ func (l *Latency) Variation() float64 {
 	if l.rand == nil {
 		return 0
 	}
-	mean := (1-l.stallShare)*l.usual.mean + l.stallShare*l.stall.mean
+	mean := float64(l.mean)
 	meanSquare := (1-l.stallShare)*l.usual.meanSquare() + l.stallShare*l.stall.meanSquare()
 	return math.Sqrt(meanSquare/(mean*mean) - 1)
 }

@@ -122,7 +122,7 @@ func (ns *hostedNodes) startNode(h *host.Host, dir string) (cluster.Hosted, erro
 		ID: h.ID(), Peers: h.Peers(), Joins: h.Joins(), Settings: ns.settings,
 		Listener: h.Listener(), Dial: h.Dial, Sync: ns.fsyncs.attach(h, recordedSync(h, messages)), Dir: dir,
 	}
-	machine.Sync = ns.puts.timeSync(machine.Sync)
+	machine.Sync = ns.puts.timeSync(machine.Sync, h.FsyncDeviation)
 	if previous := ns.latest(h.ID()); previous != nil {
 		machine.Saved = previous.saved
 	}

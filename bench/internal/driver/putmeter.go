@@ -64,6 +64,13 @@ type putMeter struct {
 	puts, bytes int           // in flight
 	silence     *silence      // the current one; nil if no put is in flight
 	stalled     time.Duration // the sum of all stalls so far
+	lastFsync   fsync         // the one that has ended last, on any node
+}
+
+// fsync is a call of Sync. deviation is by how much its latency has exceeded the mean of its disk.
+type fsync struct {
+	start     time.Time
+	deviation time.Duration
 }
 
 // silence is a time in which puts are in flight, and none completes.
@@ -88,8 +95,8 @@ func newPutMeter(path *PutPath) *putMeter {
 	return &putMeter{path: *path, stages: metric.NewBreakdown(stages...), bySize: metric.NewBySize(stages...)}
 }
 
-// timeSync returns a Sync that tells the meter how long it takes.
-func (m *putMeter) timeSync(sync func(size int)) func(size int) {
+// timeSync returns a Sync that tells the meter how long it takes. deviation is [host.Host.FsyncDeviation].
+func (m *putMeter) timeSync(sync func(size int), deviation func() time.Duration) func(size int) {
 	if m == nil {
 		return sync
 	}
@@ -101,6 +108,7 @@ func (m *putMeter) timeSync(sync func(size int)) func(size int) {
 
 		m.mu.Lock()
 		defer m.mu.Unlock()
+		m.lastFsync = fsync{start: start, deviation: deviation()}
 		if m.silence != nil {
 			m.silence.slowestFsync = max(m.silence.slowestFsync, time.Since(start))
 		}
@@ -134,11 +142,15 @@ func (m *putMeter) timePut(keySize, valueSize int, put func() response) response
 		m.beginSilence(end)
 	}
 	code := min(first.stall, first.end.Sub(start)) + m.stalled - first.stalledAfter
+	unqueued := m.path.Unqueued.of(size)
+	if !m.lastFsync.start.Before(start) { // it has most likely completed the quorum, and a slow one is no queue
+		unqueued = max(0, unqueued+m.lastFsync.deviation)
+	}
 	m.mu.Unlock()
 
 	if r.err == nil {
 		total := end.Sub(start)
-		hardware := min(total, m.path.Unqueued.of(size))
+		hardware := min(total, unqueued)
 		code = min(code, total-hardware)
 		stages := []int64{int64(hardware), int64(total - hardware - code), int64(code)}
 		m.stages.RecordParts(1, stages...)

@@ -64,7 +64,7 @@ func TestPutMeter(t *testing.T) {
 				})
 			}
 			for _, length := range tt.fsyncs {
-				m.timeSync(func(int) { time.Sleep(length) })(0)
+				m.timeSync(func(int) { time.Sleep(length) }, func() time.Duration { return 0 })(0)
 			}
 			all.Wait()
 

@@ -427,7 +427,7 @@ func TestClocksAgreeOnHostedNodes(t *testing.T) {
 	testutil.SkipIfShort(t)
 	useHostedTargets(t)
 	run, _, err := tryExecute(t, `
-fixed: {target: toy, storage: wal, disk-delay: 30ms, link-delay: 30ms, clients: 1, keys: 1}
+fixed: {target: toy, storage: wal, disk-delay: 30ms, disk-delay-p99: 0, link-delay: 30ms, clients: 1, keys: 1}
 vary: {topology: [simulated, in-process]}
 measure: {warmup: 0s, duration: 2s, repetitions: 1}`, nil)
 	require.NoError(t, err)

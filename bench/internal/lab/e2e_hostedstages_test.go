@@ -29,7 +29,7 @@ func simulateHosted(t *testing.T, fixed string) (*answer.VariantSummary, string)
 }
 
 func TestStallOfHostedNodesIsChargedToTheirCode(t *testing.T) {
-	v, text := simulateHosted(t, "target: buggy, bug: stall, disk-delay: 1ms, link-delay: 1ms, clients: 1")
+	v, text := simulateHosted(t, "target: buggy, bug: stall, disk-delay: 1ms, disk-delay-p99: 0, link-delay: 1ms, clients: 1")
 	b := v.Breakdown(stage.WritePath.Stages(), stage.AllRequests)
 	require.NotNil(t, b)
 	assert.InDelta(t, 3.1e6, b.Of(stage.Hardware), 0.1e6)
@@ -53,6 +53,13 @@ func TestQueueingOfHostedNodesIsNotChargedToTheirCode(t *testing.T) {
 		assert.Zero(t, b.Of(stage.Code), name)
 		assert.NotContains(t, text, "code", name)
 	}
+}
+
+func TestSlowFsyncOfHostedNodesIsNoQueue(t *testing.T) {
+	v, _ := simulateHosted(t, "target: toy, nodes: 1, clients: 1, disk-delay: 2ms, disk-delay-p99: 10ms")
+	b := v.Breakdown(stage.WritePath.Stages(), stage.AllRequests)
+	require.NotNil(t, b)
+	assert.InEpsilon(t, b.TotalNs, b.Of(stage.Hardware), 0.05, "a single client waits for nobody")
 }
 
 func TestFaultsAndLossesLeaveHostedNodesWithoutStages(t *testing.T) {
