@@ -25,12 +25,6 @@ const (
 	warmupLosses = 20
 	// windowSnapshots can be few, because a window that begins and ends with one covers whole cycles.
 	windowSnapshots = 3
-	// windowFsyncs puts ten fsyncs of a disk above its p99. The writes that share one count as a single sample.
-	windowFsyncs = 1000
-	// fsyncsForMean keeps the standard error of their mean near 3%, if their p99 is twice that mean.
-	fsyncsForMean = 100
-	// maxFsyncError limits that error for a disk with a long tail, which needs more fsyncs than either of these.
-	maxFsyncError = 0.1
 
 	// The counters are read whenever the load has aged by a twentieth, which is twice as often as it checks them.
 	rareEventPollDivisor = 20
@@ -65,11 +59,6 @@ func (t *trial) newRareEventMonitor(ctx context.Context) *rareEventMonitor {
 	usesLinks := cfg.Writes() || arithmetic.ReadsAskQuorum(s)
 	quorum := arithmetic.WritePath(s)
 
-	fsyncs := uint64(windowFsyncs)
-	if t.batch.Policy.Samples == SamplesForMean {
-		fsyncs = fsyncsForMean
-	}
-
 	period := snapshotPeriod(s, t.batch.Policy.Samples)
 
 	m := &rareEventMonitor{observe: t.bed.ObserveProgress}
@@ -92,7 +81,7 @@ func (t *trial) newRareEventMonitor(ctx context.Context) *rareEventMonitor {
 		variation := shaper.NewLatency(own.DiskDelay, own.DiskDelayP99, 0, 0).Variation()
 		delaysWrites := cfg.Writes() && own.Sync != param.SyncNever.Value && own.DiskDelay <= quorum.DiskDelay
 		if variation > 0 && delaysWrites {
-			m.addTail(n, max(fsyncs, uint64(variation*variation/(maxFsyncError*maxFsyncError))))
+			m.addTail(n, windowFsyncs(variation, t.batch.Policy.Samples))
 		}
 	}
 	m.before = m.statuses(ctx)
@@ -120,6 +109,26 @@ func (m *rareEventMonitor) addDisk(n *cluster.Node, share float64, period func(o
 	m.sources = append(m.sources, rareEventSource{node: n, read: read})
 	snapshots := load.RareEvent{Name: "snapshots", InWarmup: 1, InWindow: windowSnapshots, Period: period}
 	m.rareEvents = append(m.rareEvents, snapshots)
+}
+
+// windowFsyncs returns how many fsyncs a window needs, given their [shaper.Latency.Variation]. The writes that share
+// one count as a single sample.
+func windowFsyncs(variation float64, samples SamplePolicy) uint64 {
+	const (
+		minFsyncs    = 100
+		maxMeanError = 0.1
+		maxP99Error  = 0.06
+		// The standard error of the p99 of a normal distribution is this many times that of its mean.
+		p99ErrorFactor = 3.7
+		// A long tail would need far more for that precision. These put ten fsyncs above the p99.
+		maxFsyncsForP99 = 1000
+	)
+	forError := func(relative float64) float64 { return variation * variation / (relative * relative) }
+	fsyncs := max(minFsyncs, forError(maxMeanError))
+	if samples != SamplesForMean {
+		fsyncs = max(fsyncs, min(forError(maxP99Error/p99ErrorFactor), maxFsyncsForP99))
+	}
+	return uint64(fsyncs)
 }
 
 // addTail counts fsyncs however little of the time they take, because every write waits for one.

@@ -137,6 +137,10 @@ func TestWindowCountsFsyncsThatVary(t *testing.T) {
 	assert.InEpsilon(t, 300*time.Millisecond, trial.Service[results.AllOperations].P99Ns, 0.2)
 	assert.Empty(t, trial.Warnings)
 
+	trial, _ = simulate(t, load+"200ms") // the default, whose p99 is known sooner
+	assert.InDelta(t, 450, trial.Counters["wal_fsyncs"], 60)
+	assert.InEpsilon(t, 200*time.Millisecond, trial.Service[results.AllOperations].P99Ns, 0.2)
+
 	for _, flags := range []string{"100ms", "300ms -d 1s", "300ms --sync never --rate 10", "300ms --op get --rate 10"} {
 		trial, _ := simulate(t, load+flags)
 		assert.LessOrEqual(t, trial.WindowS, 11.0, flags)
