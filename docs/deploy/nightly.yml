@@ -1,5 +1,7 @@
-# This workflow fails if your own Raft code has become more than 10% slower than a run that you have kept. To use it,
-# copy it to .github/workflows/, and commit the run.json of an accepted run as kept/run.json. It assumes that
+# This workflow fails if your own Raft code spends over 10% more time on links, disks and timers than in a run that you
+# have kept, for example because of an extra fsync or round trip. It does not compare CPU time.
+#
+# To use it, copy it to .github/workflows/, and commit the run.json of an accepted run as kept/run.json. It assumes that
 # ./mybench is the program that passes your code to raftbench.Main, as the target "mine".
 name: nightly
 on:
@@ -15,7 +17,7 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version-file: go.mod
-      # With --cores 0, the result does not depend on the speed of the runner.
+      # With --cores 0, computing takes no time, so the result does not depend on the speed of the runner.
       - name: Measure
         run: |
           go build -o bin/mybench ./mybench

@@ -4,9 +4,9 @@
 #   serial       hashicorp/raft and OpenRaft 0.9
 #   early-apply  TiKV 8.1, whose leader can apply a committed entry before its own fsync
 #
-# For constant fsyncs, the comments give the latency of a put by arithmetic. The throughput of a
-# closed loop is its clients divided by that. The leader's fsync then ends before any acknowledgment
-# arrives, so raft-loop=early-apply has nothing to gain.
+# The comments give the latency of a put by arithmetic, which --disk-delay-p99 0 reproduces. The
+# throughput of a closed loop is its clients divided by that. If fsyncs vary, as they do by default,
+# the leader's is sometimes the slowest of the three, which raft-loop=early-apply does not wait for.
 name: raft-loop
 question: What does it cost if the Raft loop, or a committed write, waits for the disk?
 subject: raft-loop
@@ -16,7 +16,8 @@ include:
   - {raft-loop: [async, blocking, serial, early-apply],
      disk-delay: 10ms, link-delay: 1ms, clients: 1, batching: greedy}
   # On busy disks, a put first waits for the fsync in progress (20 ms). If the loop waits, so does the
-  # followers' acknowledgment (30 ms), and a serial leader adds its own fsync (40 ms).
+  # followers' acknowledgment (30 ms), and a serial leader adds its own fsync (40 ms). But fsyncs that
+  # vary let such a loop gather the clients into one batch, so it loses much less, or even wins.
   - {raft-loop: [async, blocking, serial, early-apply],
      disk-delay: 10ms, link-delay: 1ms, clients: 32, batching: greedy}
   # Without batching, a serial loop completes one put per fsync (160 ms). The others still share fsyncs.
@@ -35,8 +36,7 @@ include:
   - {raft-loop: [async, blocking, serial, early-apply],
      disk-delay: 10ms, link-delay: 1ms, clients: 128, batching: greedy, op: mixed, rate: 600}
 
-  # If fsyncs vary, the leader's is sometimes the slowest of the three. With raft-loop=early-apply, a
-  # put waits only for the fastest two. Also, raft-loop=blocking loses much less, if anything.
+  # With a longer tail, it gains more to wait only for the fastest two of the three fsyncs.
   - {raft-loop: [async, blocking, early-apply],
      disk-delay: 10ms, disk-delay-p99: 30ms, link-delay: 1ms, clients: 32, batching: greedy}
   # While the leader's disk stalls, puts wait with raft-loop=async. With raft-loop=early-apply, the two
