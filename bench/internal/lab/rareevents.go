@@ -12,6 +12,7 @@ import (
 	"raftlab/bench/internal/experiment/arithmetic"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results/param"
+	"raftlab/bench/internal/stats"
 	"raftlab/internal/shaper"
 	"raftlab/internal/timer"
 )
@@ -124,11 +125,15 @@ func windowFsyncs(variation float64, samples SamplePolicy) uint64 {
 		maxFsyncsForP99 = 1000
 	)
 	forError := func(relative float64) float64 { return variation * variation / (relative * relative) }
-	fsyncs := max(minFsyncs, forError(maxMeanError))
-	if samples != SamplesForMean {
-		fsyncs = max(fsyncs, min(forError(maxP99Error/p99ErrorFactor), maxFsyncsForP99))
+	forP99 := forError(maxP99Error / p99ErrorFactor)
+	switch samples {
+	case SamplesForMean:
+		forP99 = 0
+	case SamplesForP99: // a comparison merges the histograms of its repetitions
+		forP99 /= stats.MinRepetitions
+	case SamplesForP999:
 	}
-	return uint64(fsyncs)
+	return uint64(max(minFsyncs, forError(maxMeanError), min(forP99, maxFsyncsForP99)))
 }
 
 // addTail counts fsyncs however little of the time they take, because every write waits for one.

@@ -10,7 +10,7 @@
 name: append-size-short
 question: What does a limit on the entries per append cost on a slow disk, with and without pipelining?
 subject: append-size
-fixed: {topology: simulated, cores: 0, storage: wal, disk-delay: 10ms, packing: entry, clients: 256, conns: 4,
+fixed: {topology: simulated, cores: 0, storage: wal, disk-delay: 10ms, packing: entry, clients: 128, conns: 4,
         keys: 200}
 vary:
   inflight-messages: [256, 1]

@@ -46,5 +46,5 @@ include:
      events: stall-disk leader at 200ms for 500ms}
 baseline: {raft-loop: async}
 group-by: [disk-delay, disk-delay-p99, link-delay, clients, batching, op, rate, events]
-measure: {warmup: 300ms, duration: 1s, repetitions: 4}
+measure: {warmup: 300ms, duration: 4s, repetitions: 4}
 adaptive: true
