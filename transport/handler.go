@@ -89,9 +89,6 @@ type Identity struct {
 	Incarnation uint64
 	// PeerAddress is the advertised address of the node's peer port.
 	PeerAddress string
-	// SoleMember is true if the node's cluster has no other members, and the node should give way to a
-	// cluster that knows its ID with other data.
-	SoleMember bool
 }
 
 // Peer describes another node. Only ID and Address are required.

@@ -95,8 +95,8 @@ func (t *Transport) LastForeignCall() (caller Peer, at time.Time) {
 //
 // fatal means that this node must stop: the caller's cluster knows it under another incarnation,
 // so it has restarted without its data. It could vote twice in one term, and its log is shorter
-// than the leader believes. This holds even if the node has a cluster of its own, as long as it
-// reports [Identity.SoleMember]. Otherwise the caller merely has a stale address.
+// than the leader believes. If the node has a cluster of its own, the caller may merely have a
+// stale address; see [Transport.LastForeignCall].
 func checkHelloRequest(self Identity, member Peer, req *transportv1.HelloRequest) (fatal bool, err error) {
 	from := req.GetFrom()
 	selfLostData := req.GetToIncarnation() != 0 && req.GetToIncarnation() != self.Incarnation
@@ -113,7 +113,7 @@ func checkHelloRequest(self Identity, member Peer, req *transportv1.HelloRequest
 		return false, invalidf("handshake from node %d has no cluster ID", from)
 	case req.GetTo() != self.NodeID:
 		return false, status.Errorf(codes.FailedPrecondition, "this is node %d, not node %d", self.NodeID, req.GetTo())
-	case selfLostData && (self.ClusterID == 0 || self.SoleMember):
+	case selfLostData && self.ClusterID == 0:
 		return true, errDataLost(self.NodeID)
 	case self.ClusterID != 0 && req.GetClusterId() != self.ClusterID:
 		return false, errWrongCluster(self, req.GetClusterId())

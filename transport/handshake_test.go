@@ -196,17 +196,6 @@ func TestCheckHelloRequest(t *testing.T) {
 			fatal: true,
 		},
 		{
-			name: "receiver lost its data and bootstrapped",
-			change: func(i *Identity, r *transportv1.HelloRequest) {
-				i.ClusterID = 78
-				i.SoleMember = true
-				r.ToIncarnation = 19
-			},
-			code:  codes.FailedPrecondition,
-			text:  "remove node 2 and add it again under a new ID",
-			fatal: true,
-		},
-		{
 			name: "caller has a stale address",
 			change: func(i *Identity, r *transportv1.HelloRequest) {
 				i.ClusterID = 78

@@ -4,10 +4,13 @@ import (
 	"archive/zip"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"raftlab/internal/testutil"
 )
 
 // storedData describes the archives in testdata, which earlier builds wrote. They cover every format
@@ -68,11 +71,16 @@ func TestStoredDataDirectoriesOpen(t *testing.T) {
 	}
 }
 
-// A directory that has not recorded its join cannot tell that it has changed, so it must not wait for it.
-func TestStoredDataDirectoryOpensWhileJoinIsDown(t *testing.T) {
+// A directory that has not recorded its join cannot show that the list has ever led to its cluster of one.
+func TestStoredSingleNodeWaitsWhileJoinIsDown(t *testing.T) {
 	dir := unpack(t, "254a5dea")
 	s := startServe(t, "--data-dir", filepath.Join(dir, "node"), "--join", "127.0.0.1:1")
-	assert.Equal(t, readText(t, dir, "backup.txt"), s.do(t, "scan", ""))
+	testutil.Eventually(t, "status gives the reason", func() bool {
+		got := raftkv(t.Context(), "", "cluster", "status", "-o", "json", "--endpoints", s.ready.Addr)
+		return strings.Contains(got.stdout, "no member of that cluster responds at join=127.0.0.1:1")
+	})
+	put := raftkv(t.Context(), "", "put", "k", "v", "--timeout", "200ms", "--endpoints", s.ready.Addr)
+	assert.NotEqual(t, exitOK, put.code)
 }
 
 func TestStoredBackupsLoad(t *testing.T) {

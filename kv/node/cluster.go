@@ -108,8 +108,8 @@ func (s *clusterService) Describe(
 	}
 	if clusterID == 0 {
 		resp.ListeningNanos = uint64(s.guard.listeningTimeLeft()) // first, so that no call is missed
-		resp.BootstrapRefusal = s.guard.whyNotAlone()
 	}
+	resp.StrayReason = s.guard.whyStray()
 	return resp, nil
 }
 

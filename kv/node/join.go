@@ -17,6 +17,7 @@ import (
 	"raftlab/kv/client"
 	"raftlab/kv/internal/replica"
 	"raftlab/kv/internal/storage"
+	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 	"raftlab/transport"
 )
@@ -61,11 +62,11 @@ func (k *membershipKeeper) discoverCluster(ctx context.Context) error {
 	responses, errs := k.dialer.describeAll(ctx, addresses, nil)
 
 	for i, remote := range responses {
-		if remote.GetClusterId() == 0 {
+		if clusterOf(remote) == 0 {
 			continue
 		}
 		for j, other := range responses {
-			if other.GetClusterId() != 0 && other.GetClusterId() != remote.GetClusterId() {
+			if clusterOf(other) != 0 && other.GetClusterId() != remote.GetClusterId() {
 				return k.wait(fmt.Sprintf("join leads to two clusters, %016x at %s and %016x at %s: "+
 					"correct it, or the data-dir of one of those nodes",
 					remote.GetClusterId(), addresses[i], other.GetClusterId(), addresses[j]))
@@ -90,8 +91,8 @@ func (k *membershipKeeper) discoverCluster(ctx context.Context) error {
 			reason = fmt.Sprintf("%s may have a cluster but is unavailable: %s", addresses[i], dial.DescribeError(errs[i]))
 		case protocolErr != nil:
 			reason = status.Convert(protocolErr).Message()
-		case remote.GetBootstrapRefusal() != "":
-			reason = fmt.Sprintf("%s forms no cluster: %s", addresses[i], remote.GetBootstrapRefusal())
+		case remote.GetStrayReason() != "":
+			reason = fmt.Sprintf("%s forms no cluster: %s", addresses[i], remote.GetStrayReason())
 		case !slices.Equal(remote.GetJoin(), addresses):
 			reason = fmt.Sprintf("%s has join=%q, but this node has join=%q: use the same list on all nodes",
 				addresses[i], strings.Join(remote.GetJoin(), ","), strings.Join(addresses, ","))
@@ -118,6 +119,14 @@ func (k *membershipKeeper) discoverCluster(ctx context.Context) error {
 	byID := func(a, b *kvv1.Member) int { return cmp.Compare(a.GetId(), b.GetId()) }
 	_, _, err := k.member.createCluster(ctx, slices.SortedFunc(maps.Values(members), byID)...)
 	return err
+}
+
+// clusterOf returns the cluster that a node can lead others to, or 0.
+func clusterOf(remote *clusterv1.DescribeResponse) uint64 {
+	if remote.GetStrayReason() != "" {
+		return 0
+	}
+	return remote.GetClusterId()
 }
 
 // wait records why this node can't enter a cluster yet, and returns that as an error.

@@ -62,7 +62,7 @@ func (k *membershipKeeper) onLeaderChange(leader uint64) {
 func (k *membershipKeeper) run(ctx context.Context) {
 	var lastProblem string
 	runPeriodically(ctx, membershipCheckInterval, func() {
-		if k.guard.whyHeld() != "" {
+		if k.guard.report(); k.guard.whyHeld() != "" {
 			return
 		}
 		var problem string

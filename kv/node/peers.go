@@ -33,14 +33,11 @@ var _ transport.Handler = peerHandler{}
 
 // Identity implements transport.Handler.
 func (h peerHandler) Identity() transport.Identity {
-	// The log of a larger cluster begins with one member too, but that member does not lead during a replay.
-	leadsAlone := len(h.Membership().GetNodes()) == 1 && h.member.IsLeader()
 	return transport.Identity{
 		ClusterID:   h.member.ClusterID(),
 		NodeID:      h.member.self.GetId(),
 		Incarnation: h.member.self.GetIncarnation(),
 		PeerAddress: h.member.self.GetPeerAddress(),
-		SoleMember:  leadsAlone,
 	}
 }
 

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,30 +28,35 @@ const (
 	replayPollInterval = 10 * time.Millisecond
 )
 
+// checkingJoin is why a node that has data is held at first.
+const checkingJoin = "it is checking that its data belongs to the cluster that join leads to"
+
 // splitGuard keeps a node that was started with the wrong data directory, or with the wrong join
 // setting, from splitting a cluster. It is safe for concurrent use. It has two kinds of evidence:
 //
 //   - The running members of a cluster keep calling the address of one that is missing. So a node
-//     listens before it forms a cluster, and forms none while it is being called.
+//     listens before it forms a cluster, and forms none while it is being called. If the calls begin
+//     only later, because those members were down, it is held for as long as it is alone.
 //   - The nodes in join say which cluster they belong to. A node that has data asks them, and is held
 //     until then: it serves no clients and drops all Raft messages, but it says who it is.
 //
-// Both apply only to a node that is starting. Once it has served with a leader, its cluster has a
-// quorum, and the guard no longer stops it. See [transport.Identity.SoleMember] for what still can.
+// Once a node has served with a leader and has other members, no node of another cluster can stop it.
 type splitGuard struct {
-	cfg     Config
-	log     *slog.Logger
-	member  *localMember
-	disk    *storage.Disk // nil unless storage=wal
-	dialer  *nodeDialer
-	fail    func(error) // stops the node
-	release func()      // is called when the node is no longer held
+	cfg    Config
+	log    *slog.Logger
+	member *localMember
+	disk   *storage.Disk // nil unless storage=wal
+	dialer *nodeDialer
+	fail   func(error) // stops the node
+	// onChange is called when the node is held or released.
+	onChange func()
 
 	lastForeignCall func() (transport.Peer, time.Time) // see transport.Transport.LastForeignCall
 	hasRandomPort   bool                               // the kernel chose the peer port, so no cluster knows it
 
 	startedAt  atomic.Pointer[time.Time] // when the node began to serve its ports, or nil
-	holdReason atomic.Pointer[string]    // nil unless the node is held
+	holdReason atomic.Pointer[string]    // nil unless verifyCluster holds the node
+	reported   atomic.Pointer[string]    // the result of whyHeld at the latest report
 }
 
 // start must be called right before the node serves its ports. It reports whether the caller must
@@ -60,24 +66,50 @@ func (g *splitGuard) start() (isHeld bool) {
 	if g.cfg.Join == "" || g.member.ClusterID() == 0 {
 		return false
 	}
-	g.holdReason.Store(new("it is checking that its data belongs to the cluster that join leads to"))
+	g.holdReason.Store(new(checkingJoin))
 	return true
 }
 
-// whyHeld explains why the node must not serve its cluster yet, or returns "" if it may.
+// whyHeld explains why the node must not serve its cluster, or returns "" if it may.
 func (g *splitGuard) whyHeld() string {
 	if reason := g.holdReason.Load(); reason != nil {
 		return *reason
 	}
+	if g.member.ClusterID() == 0 {
+		return ""
+	}
+	return g.whyStray()
+}
+
+// whyStray explains why the node seems to lack the data of another cluster's member, or returns "". That
+// requires it to be in no cluster, or in one by itself.
+func (g *splitGuard) whyStray() string {
+	reason := g.whyNotAlone()
+	if reason == "" || g.member.ClusterID() == 0 {
+		return reason
+	}
+	// The log of a larger cluster begins with one member too, but that member does not lead during a replay.
+	if len(g.member.Membership().GetNodes()) == 1 && g.member.IsLeader() {
+		return reason
+	}
 	return ""
+}
+
+// report logs why the node is held, and calls onChange, unless the reason is the same as at the last call.
+func (g *splitGuard) report() {
+	reason := g.whyHeld()
+	if previous := g.reported.Swap(&reason); previous != nil && *previous == reason {
+		return
+	}
+	if reason != "" && reason != checkingJoin {
+		g.log.Warn("not serving", "reason", reason)
+	}
+	g.onChange()
 }
 
 // problem explains why the node neither serves nor forms a cluster, or returns "".
 func (g *splitGuard) problem() string {
-	if g.member.ClusterID() == 0 {
-		return g.whyNotAlone()
-	}
-	return g.whyHeld()
+	return cmp.Or(g.whyStray(), g.whyHeld())
 }
 
 // listeningTimeLeft returns how much longer it may take until the first call from another cluster.
@@ -93,7 +125,7 @@ func (g *splitGuard) listeningTimeLeft() time.Duration {
 // other cluster is calling, which means little until listeningTimeLeft is 0.
 func (g *splitGuard) whyNotAlone() string {
 	caller, calledAt := g.lastForeignCall()
-	if time.Since(calledAt) > callMemory {
+	if calledAt.IsZero() || g.hasRandomPort || time.Since(calledAt) > callMemory {
 		return ""
 	}
 	// The caller is not named, because the members take turns, and each new reason is logged.
@@ -120,7 +152,7 @@ func (g *splitGuard) describeData() string {
 func (g *splitGuard) verifyCluster(ctx context.Context) {
 	for {
 		survey := g.surveyJoin(ctx)
-		hasQuorum := g.whyHeld() == "" && g.member.replica.Leader() != 0
+		hasQuorum := g.holdReason.Load() == nil && g.member.replica.Leader() != 0
 		if ctx.Err() != nil || (hasQuorum && !survey.isConfirmed) {
 			return
 		}
@@ -132,6 +164,9 @@ func (g *splitGuard) verifyCluster(ctx context.Context) {
 		}
 		if reason == "" && !survey.isConfirmed && g.isSoleMember(ctx) {
 			reason = g.whyNotAlone()
+			if !g.disk.HasJoin() && !survey.listsSelf { // nothing shows that the list has ever led to its cluster
+				reason = cmp.Or(reason, g.describeSilentJoin())
+			}
 		}
 		if ctx.Err() != nil {
 			return
@@ -150,18 +185,15 @@ func (g *splitGuard) verifyCluster(ctx context.Context) {
 	}
 }
 
-// updateHold replaces the reason for which the node is held, or releases the node if reason is "". A
-// node that has been released is never held again.
+// updateHold replaces the reason for which the node is held, or releases the node if reason is "". It
+// does not hold a node again that it has released.
 func (g *splitGuard) updateHold(reason string) {
-	switch current := g.whyHeld(); {
-	case current == "" || current == reason:
-	case reason == "":
+	if reason == "" {
 		g.holdReason.Store(nil)
-		g.release()
-	default:
+	} else if g.holdReason.Load() != nil {
 		g.holdReason.Store(&reason)
-		g.log.Warn("not serving yet", "reason", reason)
 	}
+	g.report()
 }
 
 // isSoleMember waits until the log that is being replayed names another member, or until the node has
@@ -208,10 +240,10 @@ func (g *splitGuard) surveyJoin(ctx context.Context) joinSurvey {
 			s.listsSelf = true
 		case confirms(remote):
 			s.isConfirmed = true
+		case remote == nil || remote.GetStrayReason() != "":
+			s.unknown = append(s.unknown, addresses[i])
 		case remote.GetClusterId() != 0:
 			s.foreign = append(s.foreign, fmt.Sprintf("cluster %016x at %s", remote.GetClusterId(), addresses[i]))
-		case remote == nil || remote.GetBootstrapRefusal() != "":
-			s.unknown = append(s.unknown, addresses[i])
 		default:
 			s.empty++
 		}
@@ -224,7 +256,8 @@ func (g *splitGuard) surveyJoin(ctx context.Context) joinSurvey {
 //
 // If the survey finds no cluster, the node trusts a list that has led to its cluster before, or that
 // names another of its members. That lets the members restart in any order. For the same reason, one
-// stray node in such a list does not speak for those that are down.
+// stray node in such a list does not speak for those that are down, and it gets the time to notice this
+// node's calls.
 func (g *splitGuard) judge(s joinSurvey) (reason string, isMistake bool) {
 	isNewList := g.disk.JoinChanged()
 	switch {
@@ -233,13 +266,18 @@ func (g *splitGuard) judge(s joinSurvey) (reason string, isMistake bool) {
 	case len(s.foreign) > 0:
 		reason = fmt.Sprintf("%s, but join leads to %s: correct data-dir or join, on this node or on the other",
 			g.describeData(), s.foreign[0])
-		return reason, isNewList || len(s.unknown)+s.empty == 0
+		hasCalled := time.Since(*g.startedAt.Load()) >= listeningTime
+		return reason, isNewList || hasCalled && len(s.unknown)+s.empty == 0
 	case isNewList && !s.leadsOnlyHere() && !g.listsOtherMember():
-		return fmt.Sprintf("%s, but join has changed to %s, where no member of that cluster responds: "+
-			"start one of those nodes, or correct data-dir or join",
-			g.describeData(), strings.Join(g.cfg.initialMembers(), ",")), false
+		return g.describeSilentJoin(), false
 	}
 	return "", false
+}
+
+// describeSilentJoin says that a list which the node cannot trust has not led to its cluster.
+func (g *splitGuard) describeSilentJoin() string {
+	return fmt.Sprintf("%s, but no member of that cluster responds at join=%s: "+
+		"start one of those nodes, or correct data-dir or join", g.describeData(), strings.Join(g.cfg.initialMembers(), ","))
 }
 
 // listsOtherMember reports whether join has the address of another member of this node's cluster.

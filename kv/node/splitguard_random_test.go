@@ -5,7 +5,6 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -69,6 +68,7 @@ func makeMistakes(w *splitWatcher, seed uint64) {
 		w.watch([]time.Duration{0, 500 * time.Millisecond, 4 * time.Second}[rng.IntN(3)])
 	}
 	w.watch(callMemory)
+	w.requireNoLastingSplit()
 }
 
 // splitCounts says how many of the nodes that were started have met each fate.
@@ -77,7 +77,8 @@ type splitCounts struct{ served, formed, exited, waited int }
 // splitWatcher polls the nodes of a site, and fails the test if one of them
 //
 //   - begins to serve a cluster although its join leads only to another,
-//   - forms a cluster, or resumes one by itself, while a member of another expects a node at its address, or
+//   - forms a cluster, or resumes one by itself, while a member of another expects a node at its address,
+//   - still serves one by itself in the end, although such a member has started later, or
 //   - exits after it has accepted a write, unless it was removed.
 type splitWatcher struct {
 	*site
@@ -124,9 +125,7 @@ func (w *splitWatcher) check(r *run) {
 	state := w.watched[r]
 	if !r.isRunning() {
 		if err := r.Err(); err != nil && !errors.Is(err, ErrRemoved) && !state.hasExited {
-			// A cluster of one gives way to another that knows its ID at this address, which ends a split.
-			givesWay := len(r.Membership().GetNodes()) == 1 && strings.Contains(err.Error(), "restarted without its data")
-			require.False(w.t, state.hasWritten && !givesWay, "host %d was healthy, and exited: %v", r.host, err)
+			require.False(w.t, state.hasWritten, "host %d was healthy, and exited: %v", r.host, err)
 			state.hasExited = true
 			w.counts.exited++
 		}
@@ -165,11 +164,23 @@ func (w *splitWatcher) checkFirstService(r *run, state *watchedRun) {
 		return
 	}
 	for _, other := range state.older {
-		require.False(w.t, other.isRunning() && slices.Contains(r.join, other.host),
+		hasGivenWay := other.guard.whyStray() != "" // its cluster of one no longer serves anybody
+		require.False(w.t, other.isRunning() && !hasGivenWay && slices.Contains(r.join, other.host),
 			"host %d serves a cluster other than that of host %d, which is in its join", r.host, other.host)
 	}
 	if len(r.Membership().GetNodes()) == 1 {
 		w.requireNotExpected(r, id)
+	}
+}
+
+// requireNoLastingSplit fails if a node serves by itself, although a running node of another cluster has a member
+// at its address.
+func (w *splitWatcher) requireNoLastingSplit() {
+	for _, r := range w.runs {
+		if len(r.Membership().GetNodes()) == 1 && r.serves() {
+			w.watched[r].older = slices.Collect(maps.Values(w.runs))
+			w.requireNotExpected(r, r.member.ClusterID())
+		}
 	}
 }
 

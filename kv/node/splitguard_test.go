@@ -299,7 +299,7 @@ func TestChangedJoinMustRespond(t *testing.T) {
 		s.form(home, []uint64{1}, 1)
 		mistaken := s.start(1, home, 2)
 		mistaken.requireNoService(t)
-		assert.Contains(t, mistaken.problem(t), "join has changed to "+hostOf(2)+":1")
+		assert.Contains(t, mistaken.problem(t), "responds at join="+hostOf(2)+":1")
 		s.start(2, home, 2)
 		mistaken.requireNoService(t)
 		assert.ErrorContains(t, mistaken.Err(), "join leads to cluster "+hex(s.runs[2].member.ClusterID()))
@@ -387,18 +387,27 @@ func TestMemberMovesWithItsJoin(t *testing.T) {
 	}
 }
 
-// Nobody has called while the node formed its second cluster, but the first one knows its ID and its address.
+// Nobody has called while the node formed its second cluster. The members of the first must outlast it.
 func TestSoleMemberGivesWayOnceItsFirstClusterReturns(t *testing.T) {
-	atSite(t, func(t *testing.T, s *site) {
-		s.fixedIDs = true
-		s.form(home, []uint64{1}, 1, 2)
-		s.kill(1, 2)
-		s.form(elsewhere, []uint64{1}, 1)
-		time.Sleep(settlingTime)
-		s.start(2, home)
-		time.Sleep(settlingTime)
-		assert.ErrorContains(t, s.runs[1].Err(), "/elsewhere")
-	})
+	for _, fixedIDs := range []bool{false, true} {
+		atSite(t, func(t *testing.T, s *site) {
+			s.fixedIDs = fixedIDs
+			first := s.form(home, []uint64{1}, 1, 2, 3)
+			s.kill(1, 2, 3)
+			s.form(elsewhere, []uint64{1}, 1)
+			time.Sleep(settlingTime)
+
+			s.start(2, home, 1)
+			s.start(3, home, 1)
+			s.requireService(first, 2, 3)
+			s.runs[1].requireNoService(t)
+			assert.Regexp(t, "/elsewhere belongs to .* cluster "+hex(first), s.runs[1].problem(t))
+			s.start(4, home, 1).requireNoService(t)
+
+			s.start(1, home, 1)
+			s.requireService(first, 1, 2, 3, 4)
+		})
+	}
 }
 
 func TestNewNodeDoesNotChooseBetweenTwoClusters(t *testing.T) {

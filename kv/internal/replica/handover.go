@@ -19,8 +19,9 @@ import (
 //   - They wait for connections that then fail, although the followers respond to heartbeats.
 //
 // Time on a working link or on a follower's disk is not lost, however long it is. Distance, a large
-// value and equally slow disks therefore move nothing. Neither is time lost while no quorum responds
-// to heartbeats, because no other leader would commit anything either.
+// value and equally slow disks therefore move nothing, unless each disk stalls on its own for much of the
+// time. Nor is time lost while no quorum responds to heartbeats, because no other leader would commit
+// anything either.
 //
 // A leader that applies early counts the same time, although its writes may not wait. While its WAL is behind,
 // they need one more follower, and they do wait once it is too far behind; see earlyApply.

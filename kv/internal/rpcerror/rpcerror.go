@@ -122,7 +122,7 @@ type Translator struct {
 	NodeID         uint64
 	Leader         func() *kvv1.NotLeader // returns the leader that this node knows
 	ClusterID      func() uint64          // returns 0 if the node is in no cluster; may be nil
-	WhyHeld        func() string          // returns why the node may not serve yet, or ""; may be nil
+	WhyHeld        func() string          // returns why the node may not serve, or ""; may be nil
 	TooLargeAdvice func() string          // returns advice for replica.ErrTooLarge; may be nil
 }
 
@@ -135,7 +135,7 @@ func (t Translator) CheckCluster(ctx context.Context) error {
 			return &Error{
 				Code:    codes.Unavailable,
 				Applied: kvv1.Applied_APPLIED_NO,
-				Message: fmt.Sprintf("node %d is not serving yet: %s", t.NodeID, reason),
+				Message: fmt.Sprintf("node %d is not serving: %s", t.NodeID, reason),
 			}
 		}
 	}

@@ -219,6 +219,13 @@ func (d *Disk) JoinChanged() bool {
 	return d.identity.Join != 0 && d.identity.Join != hashJoin(d.opts.Join)
 }
 
+// HasJoin reports whether the directory has recorded any list. It is safe for concurrent use.
+func (d *Disk) HasJoin() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.identity.Join != 0
+}
+
 // SaveJoin durably records [Options.Join]. It handles errors as [Disk.SetLeasePromise] does, and is safe
 // for concurrent use.
 func (d *Disk) SaveJoin() error {

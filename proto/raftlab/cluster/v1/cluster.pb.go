@@ -236,10 +236,10 @@ type DescribeResponse struct {
 	Protocol uint32 `protobuf:"varint,4,opt,name=protocol,proto3" json:"protocol,omitempty"`
 	// Largest request that the node accepts from a client, in bytes.
 	MaxRequestSize uint64 `protobuf:"varint,5,opt,name=max_request_size,json=maxRequestSize,proto3" json:"max_request_size,omitempty"`
-	// Why the node must not be an initial member of a new cluster; normally empty. The members of
-	// an existing cluster are calling its address, so it has probably started without its data.
-	BootstrapRefusal string `protobuf:"bytes,6,opt,name=bootstrap_refusal,json=bootstrapRefusal,proto3" json:"bootstrap_refusal,omitempty"`
-	// How much longer the node has to listen for such calls before an empty bootstrap_refusal
+	// Why the node neither forms a cluster nor serves one by itself; normally empty. The members of
+	// another cluster are calling its address, so it has probably started without its data.
+	StrayReason string `protobuf:"bytes,6,opt,name=stray_reason,json=strayReason,proto3" json:"stray_reason,omitempty"`
+	// How much longer the node has to listen for such calls before an empty stray_reason
 	// is conclusive.
 	ListeningNanos uint64 `protobuf:"varint,7,opt,name=listening_nanos,json=listeningNanos,proto3" json:"listening_nanos,omitempty"`
 	unknownFields  protoimpl.UnknownFields
@@ -311,9 +311,9 @@ func (x *DescribeResponse) GetMaxRequestSize() uint64 {
 	return 0
 }
 
-func (x *DescribeResponse) GetBootstrapRefusal() string {
+func (x *DescribeResponse) GetStrayReason() string {
 	if x != nil {
-		return x.BootstrapRefusal
+		return x.StrayReason
 	}
 	return ""
 }
@@ -1493,15 +1493,15 @@ const file_raftlab_cluster_v1_cluster_proto_rawDesc = "" +
 	"cluster_id\x18\x01 \x01(\x06R\tclusterId\x12\x17\n" +
 	"\anode_id\x18\x02 \x01(\x04R\x06nodeId\x12\x18\n" +
 	"\acreated\x18\x03 \x01(\bR\acreated\"\x11\n" +
-	"\x0fDescribeRequest\"\x8c\x02\n" +
+	"\x0fDescribeRequest\"\x82\x02\n" +
 	"\x10DescribeResponse\x12)\n" +
 	"\x04node\x18\x01 \x01(\v2\x15.raftlab.kv.v1.MemberR\x04node\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x02 \x01(\x06R\tclusterId\x12\x12\n" +
 	"\x04join\x18\x03 \x03(\tR\x04join\x12\x1a\n" +
 	"\bprotocol\x18\x04 \x01(\rR\bprotocol\x12(\n" +
-	"\x10max_request_size\x18\x05 \x01(\x04R\x0emaxRequestSize\x12+\n" +
-	"\x11bootstrap_refusal\x18\x06 \x01(\tR\x10bootstrapRefusal\x12'\n" +
+	"\x10max_request_size\x18\x05 \x01(\x04R\x0emaxRequestSize\x12!\n" +
+	"\fstray_reason\x18\x06 \x01(\tR\vstrayReason\x12'\n" +
 	"\x0flistening_nanos\x18\a \x01(\x04R\x0elisteningNanos\"=\n" +
 	"\x11AddLearnerRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x18\n" +
