@@ -11,8 +11,8 @@ import (
 	"raftlab/bench/internal/stats"
 )
 
-// Snapshots that take 5% of the time hold up 5% of the requests, so they decide the p99 in the long run. A window
-// that falls between two of them looks steady, but has only a lower bound for it.
+// Snapshots that hold up 5% of the requests decide the p99 in the long run. A window that falls between two of them
+// looks steady, but has only a lower bound for it.
 
 // The quantiles of the percentiles for which a trial counts samples.
 const (
@@ -20,11 +20,9 @@ const (
 	p999 = 0.999
 )
 
-// reachesInto reports whether snapshots hold up most of the requests above a quantile. The maximum counts as the
+// reachesInto reports whether a share of the requests is most of those above a quantile. The maximum counts as the
 // highest percentile, because it is expected to grow with the window.
-func reachesInto(snapshots arithmetic.Snapshots, quantile float64) bool {
-	return snapshots.Share > (1-min(quantile, p999))/2
-}
+func reachesInto(share, quantile float64) bool { return share > (1-min(quantile, p999))/2 }
 
 // snapshotPeriod returns the value for [load.RareEvent.Period], which is nil if no window has to wait for a snapshot.
 func snapshotPeriod(s *variant.Spec, policy SamplePolicy) func(opsPerS float64) time.Duration {
@@ -36,7 +34,7 @@ func snapshotPeriod(s *variant.Spec, policy SamplePolicy) func(opsPerS float64) 
 		quantile = p999
 	}
 	return func(opsPerS float64) time.Duration {
-		if snapshots := arithmetic.SnapshotsAt(s, opsPerS); reachesInto(snapshots, quantile) {
+		if snapshots := arithmetic.SnapshotsAt(s, opsPerS); reachesInto(snapshots.Share, quantile) {
 			return snapshots.Period
 		}
 		return 0
@@ -56,11 +54,16 @@ func boundPercentiles(r *results.Trial, s *variant.Spec) {
 	var doubts results.Doubts
 	for i := range results.Metrics {
 		m := &results.Metrics[i]
-		if !results.IsLatency(m.Key) || !reachesInto(snapshots, m.Quantile) {
+		if !results.IsLatency(m.Key) {
+			continue
+		}
+		response := r.Response[m.Operation()]
+		share := min(snapshots.Share, snapshots.MaxRate*r.WindowS/float64(response.Count))
+		if !reachesInto(share, m.Quantile) {
 			continue
 		}
 		// A snapshot changes little if other requests are as slow as a typical one that it holds up.
-		heldUp := float64(r.Response[m.Operation()].P50Ns + int64(snapshots.Delay))
+		heldUp := float64(response.P50Ns + int64(snapshots.Delay))
 		if measured, ok := m.Sample(r); ok && heldUp > (1+stats.EquivalenceMargin)*measured.Value {
 			doubts.CensoredMetrics = append(doubts.CensoredMetrics, m.Key)
 		}

@@ -1,6 +1,7 @@
 package arithmetic
 
 import (
+	"math"
 	"time"
 
 	"raftlab/bench/internal/experiment/variant"
@@ -13,9 +14,14 @@ type Snapshots struct {
 	Period time.Duration
 	// Delay is the most that one of them adds to the latency of a request.
 	Delay time.Duration
-	// Share is the fraction of the time in which requests wait for one, or for the backlog that it has caused.
+	// Share is the largest fraction of the writes that wait for one, or for the backlog that it has caused.
 	Share float64
+	// MaxRate is the most requests per second that they can hold up. It is infinite for an open loop.
+	MaxRate float64
 }
+
+// writeBackSize is the size of the steps in which raftkv writes a snapshot. Its WAL can sync between two of them.
+const writeBackSize = 512 << 10
 
 // SnapshotsAt returns the snapshots of a variant that serves so many operations per second, once all its keys exist.
 // It leaves out the CPU time that they take.
@@ -29,7 +35,9 @@ func SnapshotsAt(s *variant.Spec, opsPerS float64) Snapshots {
 
 	delay := transfer(size, disk.DiskBandwidth)
 	period := max(float64(disk.SnapshotThresholdSize), size) / (writesPerS * m.writeSize)
+	steps := math.Ceil(size / writeBackSize)
 	if d := s.Design; d != nil {
+		steps = 1
 		delay += disk.DiskDelay.Seconds() // unlike raftkv, a store may apply nothing until its snapshot is synced
 		period = max(d.SnapshotInterval.Seconds(), float64(d.SnapshotEntries)/writesPerS)
 	}
@@ -37,10 +45,13 @@ func SnapshotsAt(s *variant.Spec, opsPerS float64) Snapshots {
 		return Snapshots{}
 	}
 
-	// A closed loop stops sending meanwhile. An open loop has only the rest of the bandwidth to make up for the delay.
+	// Each client of a closed loop sends nothing while it waits, so a step holds up only one of its requests. An open
+	// loop keeps sending, and has only the rest of the bandwidth to make up for the delay.
 	affected := delay
+	maxRate := math.Inf(1)
 	if s.Load.Rate == 0 {
 		period += delay
+		maxRate = float64(s.Load.Clients) * steps / period
 	} else {
 		affected /= max(0, 1-transfer(writesPerS*m.writeSize, disk.DiskBandwidth))
 	}
@@ -48,5 +59,6 @@ func SnapshotsAt(s *variant.Spec, opsPerS float64) Snapshots {
 	duration := func(seconds float64) time.Duration {
 		return time.Duration(min(seconds, farOff.Seconds()) * float64(time.Second))
 	}
-	return Snapshots{Period: duration(period), Delay: duration(delay), Share: min(1, affected/period)}
+	share := min(1, affected/period, maxRate/writesPerS)
+	return Snapshots{Period: duration(period), Delay: duration(delay), Share: share, MaxRate: maxRate}
 }

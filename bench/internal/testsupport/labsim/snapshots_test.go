@@ -40,3 +40,15 @@ func TestHarmlessSnapshotsLeaveThePercentilesAlone(t *testing.T) {
 		assert.Empty(t, trial.CensoredMetrics, name)
 	}
 }
+
+// Snapshots take 1.5% of the time with the default threshold, but the four clients then send only 0.2% of their writes.
+func TestClosedLoopSendsFewRequestsDuringASnapshot(t *testing.T) {
+	const load = "--nodes 1 -c 4 --value-size 4KiB --keys 1000 --storage wal --disk-bandwidth 20MB/s --disk-delay 2ms " +
+		"--warmup 100ms -d 300ms --seed 1 "
+	for flags, isBound := range map[string]bool{"": false, "--snapshot-threshold-size 8MiB": true} {
+		trial, _ := simulate(t, load+flags)
+		assert.Equal(t, isBound, trial.Censored(results.MetricP99), flags)
+		assert.True(t, trial.Censored(results.MetricMaxLatency), flags)
+		assert.False(t, trial.Censored("p90-latency-ns"), flags)
+	}
+}
