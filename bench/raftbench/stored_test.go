@@ -239,6 +239,26 @@ func TestStoredRunKeepsItsConstantFsyncs(t *testing.T) {
 	}
 }
 
+// Release 0.11.0 recorded such a trial without its bounds and its warning.
+func TestStoredRunGetsTheBoundsForAMissedSnapshot(t *testing.T) {
+	t.Chdir(t.TempDir())
+	code, _, stderr := raftbench(t.Context(), strings.Fields("run --topology simulated --cores 0 --nodes 1 --rate 400 "+
+		"--op mixed --read-ratio 0 --insert-ratio 0.5 --value-size 4KiB --keys 300 --storage wal --disk-delay 1ms "+
+		"--set disk-bandwidth@1=10MB/s --snapshot-threshold-size 16MiB -d 1s --out new")...)
+	require.Equal(t, exitDone, code, stderr)
+	run := readRun(t, "new")
+	want := run.Trials[0].Doubts
+	require.Contains(t, want.CensoredMetrics, results.MetricP99)
+	run.Trials[0].Doubts = results.Doubts{}
+	runtest.Save(t, "old", run)
+
+	for _, dir := range []string{"old", "new"} {
+		r, err := all.Load(dir)
+		require.NoError(t, err)
+		assert.Equal(t, want, r.Run.Trials[0].Doubts, dir)
+	}
+}
+
 // verdicts is the part of results.json that depends neither on wording nor on how figures are shown.
 type verdicts struct {
 	Kind, Gate string

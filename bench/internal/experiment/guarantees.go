@@ -30,16 +30,13 @@ func AddGuarantees(run *results.Run, targets *driver.Registry) {
 		if targets.Lookup(v.Target()) == nil {
 			continue
 		}
-		s := DefaultSettings(targets.Focus([]string{v.Target()}))
-		s.Target = v.Target()
+		s := recordedSettings(v, targets)
 		for _, key := range slices.Sorted(maps.Keys(v.Config)) {
-			_ = s.Set(key, v.Config[key]) // another release may have other settings
 			if field, _ := s.lookup(key); field.AffectsGuarantee && !slices.Contains(run.Experiment.GuaranteeAxes, key) {
 				run.Experiment.GuaranteeAxes = append(run.Experiment.GuaranteeAxes, key)
 			}
 		}
 		if v.Gets == (results.Gets{}) {
-			s = s.effective()
 			v.Gets = getsOf(s.Spec())
 		}
 	}

@@ -2,7 +2,11 @@ package experiment
 
 import (
 	"cmp"
+	"maps"
+	"slices"
+	"time"
 
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment/variant"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
@@ -82,4 +86,22 @@ func (e *Experiment) specOf(s *Settings) *variant.Spec {
 		preload.MaxRate = load.RateLimit(s.Load.Rate)
 	}
 	return spec
+}
+
+// recordedSettings returns the effective settings of a variant of a stored run. Its target must be among the targets.
+func recordedSettings(v *results.Variant, targets *driver.Registry) Settings {
+	s := DefaultSettings(targets.Focus([]string{v.Target()}))
+	s.Target = v.Target()
+	for _, key := range slices.Sorted(maps.Keys(v.Config)) {
+		_ = s.Set(key, v.Config[key]) // another release may have other settings
+	}
+	return s.effective()
+}
+
+// RecordedSpec returns the spec of a raftkv variant of a stored run, as far as the arithmetic needs it.
+func RecordedSpec(run *results.Run, v *results.Variant) *variant.Spec {
+	s := recordedSettings(v, NewRegistry())
+	warmup, _ := time.ParseDuration(run.Experiment.Measure["warmup"]) // if the record has none, only the window counts
+	s.loadTime = warmup + time.Duration(run.Experiment.DurationS*float64(time.Second))
+	return s.Spec()
 }

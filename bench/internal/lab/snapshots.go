@@ -3,6 +3,7 @@ package lab
 import (
 	"time"
 
+	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/experiment/arithmetic"
 	"raftlab/bench/internal/experiment/variant"
 	"raftlab/bench/internal/load"
@@ -38,6 +39,24 @@ func snapshotPeriod(s *variant.Spec, policy SamplePolicy) func(opsPerS float64) 
 			return snapshots.Period
 		}
 		return 0
+	}
+}
+
+// BoundStoredPercentiles gives the trials of a stored run the bounds for missed snapshots, which releases up to 0.11.0
+// did not record. It leaves other stores than raftkv alone, because those releases did not count their snapshots.
+func BoundStoredPercentiles(run *results.Run) {
+	specs := map[string]*variant.Spec{}
+	for i := range run.Trials {
+		t := &run.Trials[i]
+		v := run.Variant(t.Variant)
+		_, countsSnapshots := t.Counters[results.CounterSnapshotsSaved]
+		if !v.IsRaftkv() || !countsSnapshots || t.Operations == 0 || t.Warnings.Has(warning.NoSnapshot) {
+			continue
+		}
+		if specs[v.ID] == nil {
+			specs[v.ID] = experiment.RecordedSpec(run, v)
+		}
+		boundPercentiles(t, specs[v.ID])
 	}
 }
 
