@@ -10,6 +10,7 @@ import (
 	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/analysis/answer/stage"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/warning"
 )
 
 // recordedStages returns what a trial has recorded about the requests on a path that a subset is taken from, or nil.
@@ -76,13 +77,20 @@ func divideLatency(p stage.Path, b *results.Breakdown, subset stage.Subset) (par
 	return append(parts, stage.Time{Stage: p.Remainder(), MeanNs: rest}), response
 }
 
-// addAllStages records the stages of the valid trials, unless the total that they divide is only a bound.
+// addAllStages records the stages of the valid trials, unless the total that they divide is only a bound. That of the
+// slowest requests is one if a window lacks the requests that snapshots hold up.
 func (s *Samples) addAllStages(goal results.Goal) {
 	if s.Latency != nil && results.IsClamped(s.Latency.MaxNs) {
 		return
 	}
+	lacksSlowest := slices.ContainsFunc(s.trials, func(t *results.Trial) bool {
+		return t.Warnings.Has(warning.NoSnapshot)
+	})
 	for _, t := range s.trials {
-		s.addStages(t)
+		s.addStages(t, lacksSlowest)
+	}
+	if lacksSlowest {
+		return
 	}
 	for _, path := range stage.Paths {
 		s.estimateSlowest(path, s.rankedSlowest(path, goal))
@@ -91,11 +99,11 @@ func (s *Samples) addAllStages(goal results.Goal) {
 
 // addStages records the stages of a trial. They are weighted by the requests that the clients have
 // timed, so that they add up to the mean of the merged histogram.
-func (s *Samples) addStages(t *results.Trial) {
+func (s *Samples) addStages(t *results.Trial, lacksSlowest bool) {
 	for _, path := range stage.Paths {
 		for _, subset := range stage.Subsets {
 			b := recordedStages(path, subset, t)
-			if b == nil || subset != stage.AllRequests && !hasSlowest(b) {
+			if b == nil || subset != stage.AllRequests && (lacksSlowest || !hasSlowest(b)) {
 				continue
 			}
 			parts, totalNs := divideLatency(path, b, subset)
