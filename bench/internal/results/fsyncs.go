@@ -1,10 +1,6 @@
 package results
 
-import (
-	"slices"
-
-	"raftlab/bench/internal/results/param"
-)
+import "raftlab/bench/internal/results/param"
 
 // FsyncKind says how long the emulated fsyncs of a node take.
 type FsyncKind int
@@ -30,22 +26,4 @@ func (v *Variant) Fsyncs() []FsyncKind {
 		}
 	}
 	return kinds
-}
-
-// KeepConstantFsyncs makes the commands that derive from a run ask for constant fsyncs, if it had them without asking.
-// They were the default up to release 0.11.0.
-func (r *Run) KeepConstantFsyncs() {
-	var kinds []FsyncKind
-	for i := range r.Variants {
-		kinds = append(kinds, r.Variants[i].Fsyncs()...)
-	}
-	name := param.DiskDelayP99.Name
-	hasAsked := r.Request.Has(name) || r.Experiment.Fixed(name) != "" || slices.Contains(r.Experiment.Axes, name)
-	if hasAsked || !slices.Contains(kinds, ConstantFsyncs) {
-		return
-	}
-	r.Request = r.Request.WithSetting(name, "0")
-	if r.ExplainCommand != "" {
-		r.ExplainCommand += " --" + name + " 0"
-	}
 }
