@@ -29,7 +29,8 @@ func simulateHosted(t *testing.T, fixed string) (*answer.VariantSummary, string)
 }
 
 func TestStallOfHostedNodesIsChargedToTheirCode(t *testing.T) {
-	v, text := simulateHosted(t, "target: buggy, bug: stall, disk-delay: 1ms, disk-delay-p99: 0, link-delay: 1ms, clients: 1")
+	v, text := simulateHosted(t,
+		"target: buggy, bug: stall, disk-delay: 1ms, disk-delay-p99: 0, link-delay: 1ms, clients: 1")
 	b := v.Breakdown(stage.WritePath.Stages(), stage.AllRequests)
 	require.NotNil(t, b)
 	assert.InDelta(t, 3.1e6, b.Of(stage.Hardware), 0.1e6)
