@@ -94,9 +94,9 @@ var plantedBugs = []plantedBug{
 	},
 }
 
-// buildPlanted builds one raftbench that has each of plantedBugs as a target, and returns its path. An overlay adds
+// buildPlanted builds one raftbench that has each of the bugs as a target, and returns its path. An overlay adds
 // the copies to the module, so that they need no go.mod and leave the tree alone.
-func buildPlanted(t *testing.T) string {
+func buildPlanted(t *testing.T, bugs []plantedBug) string {
 	t.Helper()
 	dir := t.TempDir()
 	root, err := filepath.Abs("planted")
@@ -109,7 +109,7 @@ func buildPlanted(t *testing.T) string {
 	}
 
 	var imports, systems strings.Builder
-	for i, bug := range plantedBugs {
+	for i, bug := range bugs {
 		for name, source := range editAdapter(t, bug) {
 			addFile(filepath.Join(bug.target(), name), source)
 		}
@@ -169,7 +169,7 @@ func documentedCheck(t *testing.T) string {
 
 func TestDocumentedCheckFindsPlantedBugs(t *testing.T) {
 	testutil.SkipIfShort(t)
-	program, commands := buildPlanted(t), documentedCheck(t)
+	program, commands := buildPlanted(t, plantedBugs), documentedCheck(t)
 	for _, bug := range plantedBugs {
 		t.Run(bug.target(), func(t *testing.T) {
 			script := strings.ReplaceAll(commands, "--target hashicorp", "--seed 1 --target "+bug.target())
