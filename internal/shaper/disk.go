@@ -19,7 +19,7 @@ type DiskFaults struct {
 // Disk emulates the time that fsyncs take. A [FIFO] adds the disk's bandwidth. It is safe for concurrent use.
 type Disk struct {
 	ctx     context.Context // ends all waits for good when it is canceled
-	latency *Latency      // may be nil
+	latency *Latency        // may be nil
 	state   atomic.Pointer[diskState]
 }
 
