@@ -58,7 +58,8 @@ func initCommand(opts *globalOptions) *cobra.Command {
 		}),
 	}
 	cmd.Flags().BoolVar(&force, "force", false,
-		"bootstrap the node at the first endpoint at once, without these checks")
+		"bootstrap the node at the first endpoint at once, without these checks; "+
+			"it still serves nothing while another cluster is calling it")
 	return cmd
 }
 

@@ -103,7 +103,7 @@ func TestSettingsReachTheirComponents(t *testing.T) {
 		{"peer-transport=unary", "raft", "InflightReadRounds:1 "},
 		{"storage=memory", "raft", "WAL:<nil>"},
 		{"sync=never storage=wal", "disk", "Sync:never"},
-		{"disk-delay=7us storage=wal", "fsyncs", "mean:7000 sigma:0 "},
+		{"disk-delay=7us storage=wal", "fsyncs", "mean:7000 sigma:0}"},
 		{"disk-delay-p99=21us disk-delay=7us storage=wal", "fsyncs", "mean:7000 sigma:0.53"},
 		{"disk-bandwidth=7GB/s storage=wal", "disk", "Bandwidth:7000000000 "},
 		{"data-dir=" + dir + " storage=wal", "disk", "Dir:" + dir},

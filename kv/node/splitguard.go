@@ -36,7 +36,7 @@ const checkingJoin = "it is checking that its data belongs to the cluster that j
 //
 //   - The running members of a cluster keep calling the address of one that is missing. So a node
 //     listens before it forms a cluster, and forms none while it is being called. If the calls begin
-//     only later, because those members were down, it is held for as long as it is alone.
+//     only later, because those members were down, it is held while they last and it is alone.
 //   - The nodes in join say which cluster they belong to. A node that has data asks them, and is held
 //     until then: it serves no clients and drops all Raft messages, but it says who it is.
 //
@@ -130,8 +130,8 @@ func (g *splitGuard) whyNotAlone() string {
 	}
 	// The caller is not named, because the members take turns, and each new reason is logged.
 	return fmt.Sprintf("%s, but the members of cluster %016x are calling %s for one of their own: start this node "+
-		"with that member's data directory. If that is lost, list a running member in join, or use raftkv cluster "+
-		"add-learner. If that cluster is no longer needed, stop its nodes",
+		"with that member's data directory. If that is lost, use an empty one, and list a running member in join or "+
+		"use raftkv cluster add-learner. If that cluster is no longer needed, stop its nodes",
 		g.describeData(), caller.ClusterID, g.member.self.GetPeerAddress())
 }
 
@@ -150,14 +150,20 @@ func (g *splitGuard) describeData() string {
 // verifyCluster asks the nodes in join for their cluster until one of them is in this node's, or until
 // this node has served with a leader. It stops the node if join leads to another cluster.
 func (g *splitGuard) verifyCluster(ctx context.Context) {
+	var foreignSince time.Time // since when every survey has found another cluster
 	for {
 		survey := g.surveyJoin(ctx)
+		if len(survey.foreign) == 0 {
+			foreignSince = time.Time{}
+		} else if foreignSince.IsZero() {
+			foreignSince = time.Now()
+		}
 		hasQuorum := g.holdReason.Load() == nil && g.member.replica.Leader() != 0
 		if ctx.Err() != nil || (hasQuorum && !survey.isConfirmed) {
 			return
 		}
 
-		reason, isMistake := g.judge(survey)
+		reason, isMistake := g.judge(survey, foreignSince)
 		if isMistake {
 			g.fail(errors.New(reason))
 			return
@@ -258,7 +264,7 @@ func (g *splitGuard) surveyJoin(ctx context.Context) joinSurvey {
 // names another of its members. That lets the members restart in any order. For the same reason, one
 // stray node in such a list does not speak for those that are down, and it gets the time to notice this
 // node's calls.
-func (g *splitGuard) judge(s joinSurvey) (reason string, isMistake bool) {
+func (g *splitGuard) judge(s joinSurvey, foreignSince time.Time) (reason string, isMistake bool) {
 	isNewList := g.disk.JoinChanged()
 	switch {
 	case s.isConfirmed:
@@ -266,7 +272,7 @@ func (g *splitGuard) judge(s joinSurvey) (reason string, isMistake bool) {
 	case len(s.foreign) > 0:
 		reason = fmt.Sprintf("%s, but join leads to %s: correct data-dir or join, on this node or on the other",
 			g.describeData(), s.foreign[0])
-		hasCalled := time.Since(*g.startedAt.Load()) >= listeningTime
+		hasCalled := time.Since(foreignSince) > listeningTime
 		return reason, isNewList || hasCalled && len(s.unknown)+s.empty == 0
 	case isNewList && !s.leadsOnlyHere() && !g.listsOtherMember():
 		return g.describeSilentJoin(), false

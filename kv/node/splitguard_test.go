@@ -11,6 +11,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/health/grpc_health_v1"
 
 	"raftlab/internal/simnet"
@@ -406,6 +408,47 @@ func TestSoleMemberGivesWayOnceItsFirstClusterReturns(t *testing.T) {
 
 			s.start(1, home, 1)
 			s.requireService(first, 1, 2, 3, 4)
+		})
+	}
+}
+
+func TestSoleMemberThatGivesWayEndsItsStreams(t *testing.T) {
+	atSite(t, func(t *testing.T, s *site) {
+		s.form(home, []uint64{1}, 1, 2)
+		s.kill(1, 2)
+		s.form(elsewhere, []uint64{1}, 1)
+		conn, err := grpc.NewClient("passthrough:///"+s.runs[1].Addr(),
+			grpc.WithContextDialer(s.network.Dialer(hostOf(9))), grpc.WithTransportCredentials(insecure.NewCredentials()))
+		require.NoError(t, err)
+		defer func() { assert.NoError(t, conn.Close()) }()
+		stream, err := kvv1.NewKVClient(conn).Stream(t.Context())
+		require.NoError(t, err)
+		put := func() error {
+			op := &kvv1.Operation{Kind: kvv1.OperationKind_OPERATION_KIND_PUT, Key: []byte("k")}
+			require.NoError(t, stream.Send(&kvv1.StreamRequest{Operations: []*kvv1.Operation{op}}))
+			_, err := stream.Recv()
+			return err
+		}
+		require.NoError(t, put())
+
+		s.start(2, home, 1)
+		time.Sleep(settlingTime)
+		assert.ErrorContains(t, put(), "is not serving")
+	})
+}
+
+// The member has no quorum, so it keeps asking its join, and may do so before the stray node has been called.
+func TestLoneMemberOutlastsAStrayNodeThatStartsLater(t *testing.T) {
+	for delay := time.Duration(0); delay < time.Second; delay += 250 * time.Millisecond {
+		atSite(t, func(t *testing.T, s *site) {
+			s.form(elsewhere, []uint64{1}, 1)
+			s.kill(1)
+			s.form(home, []uint64{1}, 1, 2, 3)
+			s.kill(1, 2, 3)
+			s.start(2, home, 1)
+			time.Sleep(settlingTime + delay)
+			s.start(1, elsewhere, 1).requireNoService(t)
+			assert.NoError(t, s.runs[2].Err())
 		})
 	}
 }

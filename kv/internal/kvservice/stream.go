@@ -1,6 +1,7 @@
 package kvservice
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -125,7 +126,7 @@ func (s *Service) receiveLoop(
 			return err
 		})
 		if err == nil {
-			err = validateOperationCount(len(req.GetOperations()))
+			err = cmp.Or(validateOperationCount(len(req.GetOperations())), s.cfg.Errors.CheckHeld())
 		}
 		if err == nil {
 			room.Resize(metering.RequestSize(req))

@@ -126,18 +126,28 @@ type Translator struct {
 	TooLargeAdvice func() string          // returns advice for replica.ErrTooLarge; may be nil
 }
 
-// CheckCluster rejects an RPC whose metadata names a cluster other than the node's, and any RPC while
-// the node is unsure that it is in the right cluster. The code is Unavailable, because another node
-// may be able to serve it.
+// CheckHeld rejects a request while the node is held, which can begin at any time. The code is
+// Unavailable, because another node may be able to serve it.
+func (t Translator) CheckHeld() error {
+	if t.WhyHeld == nil {
+		return nil
+	}
+	reason := t.WhyHeld()
+	if reason == "" {
+		return nil
+	}
+	return &Error{
+		Code:    codes.Unavailable,
+		Applied: kvv1.Applied_APPLIED_NO,
+		Message: fmt.Sprintf("node %d is not serving: %s", t.NodeID, reason),
+	}
+}
+
+// CheckCluster is like CheckHeld, but also rejects an RPC whose metadata names a cluster other than the
+// node's.
 func (t Translator) CheckCluster(ctx context.Context) error {
-	if t.WhyHeld != nil {
-		if reason := t.WhyHeld(); reason != "" {
-			return &Error{
-				Code:    codes.Unavailable,
-				Applied: kvv1.Applied_APPLIED_NO,
-				Message: fmt.Sprintf("node %d is not serving: %s", t.NodeID, reason),
-			}
-		}
+	if err := t.CheckHeld(); err != nil {
+		return err
 	}
 	values := metadata.ValueFromIncomingContext(ctx, dial.ClusterHeader)
 	if len(values) == 0 || t.ClusterID == nil {
