@@ -1,6 +1,7 @@
 package main
 
 import (
+	"io"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -68,9 +69,11 @@ func TestServeExitsIfJoinLeadsToAnotherCluster(t *testing.T) {
 	other := startServe(t)
 	foreign := clusterID.FindString(other.do(t, "cluster", "init"))
 
-	got := raftkv(testutil.Context(t), "", "serve", "--addr", "127.0.0.1:0", "--data-dir", dir, "--join", other.ready.Addr)
-	assert.Equal(t, exitFailure, got.code)
-	assert.Contains(t, got.stderr,
+	// serve does not wait for its ready line, so that must not go to a buffer.
+	var stderr strings.Builder
+	args := []string{"serve", "--addr", "127.0.0.1:0", "--data-dir", dir, "--join", other.ready.Addr}
+	assert.Equal(t, exitFailure, run(testutil.Context(t), args, strings.NewReader(""), io.Discard, &stderr))
+	assert.Contains(t, stderr.String(),
 		"raftkv: the data directory "+dir+" belongs to cluster "+own+", but join leads to cluster "+foreign)
 }
 
