@@ -38,13 +38,18 @@ type Config struct {
 	// declares so, of every frame. A peer's receive limit takes precedence if it is lower. It is at
 	// least [MinReceiveLimit]. The default is 1 MiB, or MaxMessageSize if that is smaller.
 	ChunkSize int
-	// MaxAppendSize is Raft's MaxSizePerMsg, in bytes. [PeerTransportUnary] does not merge appends
-	// beyond it. Zero means unlimited.
+	// DisableMerging sends each append on a stream as Raft has built it. By default, the appends that
+	// wait in a lane share a gRPC message. With [PeerTransportUnary] they always do.
+	DisableMerging bool
+	// MaxAppendSize is Raft's MaxSizePerMsg, in bytes. Appends are not merged beyond it. Zero means
+	// unlimited.
 	MaxAppendSize int
 	// MaxAppendCount limits the number of entries in a merged append in the same way.
 	MaxAppendCount int
-	// MaxQueueBytes bounds the total size of the messages queued in one lane. An empty queue
-	// accepts a message of any size. The default is 128 MiB. Keep it above Raft's MaxInflightBytes.
+	// MaxQueueBytes bounds the memory of the messages queued in one lane, in which each entry counts with
+	// 120 bytes more than its size. An empty queue accepts a message of any size. Keep it above what Raft
+	// has in flight to one follower. The default of 512 MiB is twice what etcd's example allows, which is 256
+	// appends of 1 MiB. If your entries are larger than 1 MiB, set Raft's MaxInflightBytes to 256 MiB or less.
 	MaxQueueBytes int64
 	// MaxQueueLength bounds their number, however small they are. A value below 65,536 selects that bound.
 	MaxQueueLength int
@@ -98,7 +103,7 @@ func (c Config) WithDefaults() Config {
 	c.Compression = cmp.Or(c.Compression, CompressionNone)
 	c.MaxMessageSize = cmp.Or(c.MaxMessageSize, 4<<20)
 	c.ChunkSize = cmp.Or(c.ChunkSize, min(1<<20, c.MaxMessageSize))
-	c.MaxQueueBytes = cmp.Or(c.MaxQueueBytes, 128<<20)
+	c.MaxQueueBytes = cmp.Or(c.MaxQueueBytes, 512<<20)
 	c.SnapshotTimeout = cmp.Or(c.SnapshotTimeout, 10*time.Second)
 	c.Logger = cmp.Or(c.Logger, slog.Default())
 	return c

@@ -24,7 +24,7 @@ func nextAppend(index uint64, sizes ...int) *pb.Message {
 	return m
 }
 
-func TestDequeueMerged(t *testing.T) {
+func TestMergeFirst(t *testing.T) {
 	laterTerm := nextAppend(6)
 	laterTerm.Term = new(uint64(4))
 	type messages = []*pb.Message
@@ -81,13 +81,13 @@ func TestDequeueMerged(t *testing.T) {
 			for _, m := range test.queued {
 				originals = append(originals, proto.CloneOf(m))
 				m.Entries = slices.Grow(m.Entries, 8) // Raft owns this capacity
-				q.enqueue(queuedMessage{message: m, size: maxEncodedSize(m)})
+				q.enqueue(newQueuedMessage(m))
 			}
 			var got []string
-			for len(q.pending) > 0 {
-				batch, _ := q.dequeueMerged(1000, 0, test.sent)
-				next := batch[0]
-				q.release(next.size)
+			for waiting := q.dequeueAll(); len(waiting) > 0; {
+				var next queuedMessage
+				next, waiting, _ = mergeFirst(waiting, 1000, 0, test.sent)
+				q.release(next)
 				m := next.message
 				require.NoError(t, validateMessage(m, 2, 1))
 				if m.GetType() == pb.MsgApp {
@@ -98,6 +98,7 @@ func TestDequeueMerged(t *testing.T) {
 			}
 			assert.Equal(t, test.want, got)
 			assert.Zero(t, q.bytes.Load())
+			assert.Zero(t, q.memory.Load())
 			for i, m := range test.queued {
 				assert.True(t, proto.Equal(originals[i], m), "message %d was modified", i)
 				assert.Nil(t, m.Entries[:len(m.Entries)+1][len(m.Entries)], "capacity of message %d", i)
@@ -137,6 +138,41 @@ func TestMergingRespectsLimits(t *testing.T) {
 				})
 			})
 		}
+	}
+}
+
+// Sixty appends of one entry each wait while a lane connects.
+func TestStreamMergesTheAppendsThatWait(t *testing.T) {
+	for name, test := range map[string]struct {
+		cfg       Config
+		entrySize int
+		messages  uint64
+		limitsHit [3]uint64 // MaxAppendCount, MaxAppendSize and ChunkSize
+	}{
+		"zero Config":  {entrySize: 100, messages: 1},
+		"disabled":     {cfg: Config{DisableMerging: true}, entrySize: 100, messages: 60},
+		"append count": {cfg: Config{MaxAppendCount: 20}, entrySize: 100, messages: 3, limitsHit: [3]uint64{2, 0, 0}},
+		"append size":  {cfg: Config{MaxAppendSize: 2500}, entrySize: 500, messages: 15, limitsHit: [3]uint64{0, 14, 0}},
+		"chunk size":   {cfg: Config{ChunkSize: 2500}, entrySize: 500, messages: 15, limitsHit: [3]uint64{0, 0, 14}},
+		"large":        {entrySize: maxMergedOnStream / 2, messages: 60},
+	} {
+		t.Run(name, func(t *testing.T) {
+			testutil.InVirtualTime(t, func(t *testing.T) {
+				a, b := startPairInMemory(t, test.cfg)
+				a.transport.ResetPeer(2)
+				var sent []*pb.Message
+				for i := range uint64(60) {
+					sent = append(sent, nextAppend(5+i, test.entrySize))
+				}
+				a.transport.Send(sent)
+				b.waitForEntries(t, sent...)
+
+				stats := a.peerStats()
+				assert.Equal(t, test.messages, stats.MessagesSent.Load())
+				assert.Equal(t, test.limitsHit,
+					[3]uint64{stats.MergeCountReached.Load(), stats.MergeSizeReached.Load(), stats.ChunkSizeReached.Load()})
+			})
+		})
 	}
 }
 
@@ -190,9 +226,8 @@ func TestRepeatedProbesShareAnRPC(t *testing.T) {
 	q := newSendQueue(1<<20, minQueueLength, new(peerCounters))
 	for range 100 {
 		m := appendMessage(5)
-		q.enqueue(queuedMessage{message: m, size: maxEncodedSize(m)})
+		q.enqueue(newQueuedMessage(m))
 	}
-	batch, _ := q.dequeueMerged(1024, 0, sent)
-	assert.Len(t, batch, 1)
-	assert.Zero(t, len(q.dequeueAll()), "messages left")
+	_, rest, _ := mergeFirst(q.dequeueAll(), 1024, 0, sent)
+	assert.Zero(t, len(rest), "messages left")
 }

@@ -13,13 +13,31 @@ const (
 	minQueueLength = 1 << 16
 	// maxRetainedMessages bounds the capacity that a queue keeps after a burst.
 	maxRetainedMessages = 4096
+
+	// The bytes that a message and an entry occupy besides their encoding: the generated struct, and the
+	// numbers to which it points.
+	messageMemory = 256
+	entryMemory   = 120
 )
 
 // queuedMessage is a message in a sendQueue.
 type queuedMessage struct {
 	message      *pb.Message
 	size         int    // see maxEncodedSize
+	memory       int    // the bytes that the message keeps alive
 	lastSequence uint64 // sequence number of the message's last frame, once it has been sent
+}
+
+func newQueuedMessage(m *pb.Message) queuedMessage {
+	size := maxEncodedSize(m)
+	return queuedMessage{message: m, size: size, memory: size + messageMemory + entryMemory*len(m.Entries)}
+}
+
+// takeFirst returns the first message and the rest. It clears the first one's place, because the rest can take
+// seconds on a slow link.
+func takeFirst(waiting []queuedMessage) (first queuedMessage, rest []queuedMessage) {
+	first, waiting[0] = waiting[0], queuedMessage{}
+	return first, waiting[1:]
 }
 
 // maxEncodedSize returns an upper bound on the size of m when it is encoded as a single frame.
@@ -39,9 +57,10 @@ type sendQueue struct {
 	counters  *peerCounters
 	ready     chan struct{} // has capacity 1; signaled when the queue becomes non-empty
 
-	// bytes is the size of all messages that have not been released, which includes those that the
-	// lane has dequeued and is still sending.
-	bytes atomic.Int64
+	// These are the sums over all messages that have not been released, which includes those that the
+	// lane has dequeued and is still sending. maxBytes bounds the memory.
+	bytes  atomic.Int64
+	memory atomic.Int64
 
 	mu         sync.Mutex
 	pending    []queuedMessage
@@ -60,8 +79,8 @@ func (q *sendQueue) enqueue(m queuedMessage) (firstOverflow bool) {
 	wasEmpty := false
 
 	q.mu.Lock()
-	bytes := q.bytes.Load()
-	exceedsBytes := bytes > 0 && bytes+int64(m.size) > q.maxBytes
+	memory := q.memory.Load()
+	exceedsBytes := memory > 0 && memory+int64(m.memory) > q.maxBytes
 	switch {
 	case q.closed:
 		q.counters.DroppedDisconnected.Add(1)
@@ -71,7 +90,7 @@ func (q *sendQueue) enqueue(m queuedMessage) (firstOverflow bool) {
 		q.overflowed = true
 	default:
 		wasEmpty = len(q.pending) == 0
-		q.acquire(m.size)
+		q.acquire(m)
 		q.pending = append(q.pending, m)
 	}
 	q.mu.Unlock()
@@ -129,6 +148,19 @@ func (q *sendQueue) dequeueAll() []queuedMessage {
 	return batch
 }
 
+// dequeueOne removes the message that take chooses, and returns it as a batch of one, or nil if the queue is empty.
+func (q *sendQueue) dequeueOne(take func([]queuedMessage) (next queuedMessage, rest []queuedMessage)) []queuedMessage {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.overflowed = false
+	if len(q.pending) == 0 {
+		return nil
+	}
+	var next queuedMessage
+	next, q.pending = take(q.pending)
+	return []queuedMessage{next}
+}
+
 // requeue returns messages to the front of the queue. Their bytes must still be acquired.
 func (q *sendQueue) requeue(messages []queuedMessage) {
 	q.mu.Lock()
@@ -138,10 +170,16 @@ func (q *sendQueue) requeue(messages []queuedMessage) {
 }
 
 // acquire counts a message against the queue's limit, without enforcing the limit.
-func (q *sendQueue) acquire(bytes int) { q.bytes.Add(int64(bytes)) }
+func (q *sendQueue) acquire(m queuedMessage) {
+	q.bytes.Add(int64(m.size))
+	q.memory.Add(int64(m.memory))
+}
 
 // release frees the capacity of a message that has been sent or dropped.
-func (q *sendQueue) release(bytes int) { q.bytes.Add(-int64(bytes)) }
+func (q *sendQueue) release(m queuedMessage) {
+	q.bytes.Add(-int64(m.size))
+	q.memory.Add(-int64(m.memory))
+}
 
 // open makes a closed queue accept messages again.
 func (q *sendQueue) open() {
@@ -157,7 +195,7 @@ func (q *sendQueue) close() {
 	q.closed = true
 	q.counters.DroppedDisconnected.Add(uint64(len(q.pending)))
 	for i := range q.pending {
-		q.release(q.pending[i].size)
+		q.release(q.pending[i])
 	}
 	q.pending = nil
 }

@@ -5,6 +5,8 @@ import (
 	"context"
 	"io"
 	"net"
+	"reflect"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -24,7 +26,7 @@ func TestQueue(t *testing.T) {
 	push := func(size int) string {
 		full := count.DroppedQueueFull.Load()
 		before := count.dropped()
-		overflowed := q.enqueue(queuedMessage{size: size})
+		overflowed := q.enqueue(queuedMessage{size: size, memory: size})
 		switch full = count.DroppedQueueFull.Load() - full; {
 		case count.dropped() == before && !overflowed:
 			return "accepted"
@@ -48,7 +50,7 @@ func TestQueue(t *testing.T) {
 	batch := q.dequeueAll()
 	require.Equal(t, 1, len(batch), "dequeued messages")
 	require.Equal(t, "first drop", push(1), "a dequeued message counts until it is released")
-	q.release(batch[0].size)
+	q.release(batch[0])
 	for range 10 {
 		assert.Equal(t, "accepted", push(100), "below the limit")
 	}
@@ -65,6 +67,27 @@ func TestQueue(t *testing.T) {
 	}
 }
 
+// The limits of etcd's example let Raft send 256 appends of 1 MiB at once.
+func TestDefaultQueueHoldsACatchUp(t *testing.T) {
+	for _, entrySize := range []int{256, 1 << 20} {
+		to := &remoteNode{localNode: &localNode{cfg: Config{}.WithDefaults()}, counters: new(peerCounters)}
+		q := newLane(logLane, to).queue
+		m := newQueuedMessage(appendMessage(5, slices.Repeat([]int{entrySize}, 1<<20/entrySize)...))
+		for range 256 {
+			q.enqueue(m)
+		}
+		assert.Zero(t, to.counters.dropped(), "entries of %d bytes", entrySize)
+	}
+}
+
+// A change of Raft's generated structs must not let a queue of tiny entries outgrow its bound.
+func TestQueueCountsTheStructsOfEntries(t *testing.T) {
+	const entries, pointer, number = 1000, 8, 8
+	perEntry := int(reflect.TypeFor[pb.Entry]().Size()) + pointer + 3*number + 16
+	m := appendMessage(5, slices.Repeat([]int{16}, entries)...)
+	assert.InEpsilon(t, entries*perEntry, newQueuedMessage(m).memory, 0.15)
+}
+
 // brokenSender fails on the first frame.
 type brokenSender struct{ frameSender }
 
@@ -73,7 +96,7 @@ func (brokenSender) send(*frame) error { return io.EOF }
 // Messages that are lost with a connection release their capacity in the queue. An overflow is
 // logged once.
 func TestBrokenConnectionFreesTheQueue(t *testing.T) {
-	s := startServer(t, 1, Config{MaxQueueBytes: 2000})
+	s := startServer(t, 1, Config{MaxQueueBytes: 3000})
 	s.transport.SetPeers([]Peer{{ID: 2, Address: "127.0.0.1:1"}})
 	l := newLane(logLane, (*s.transport.peers.Load())[2].remoteNode)
 	l.announcedLimit = l.cfg.MaxMessageSize
@@ -83,6 +106,7 @@ func TestBrokenConnectionFreesTheQueue(t *testing.T) {
 	assert.Equal(t, 1, s.logs.Count("send queue is full"))
 	assert.ErrorIs(t, l.sendLoop(t.Context(), brokenSender{}), io.EOF)
 	assert.Zero(t, l.queue.bytes.Load())
+	assert.Zero(t, l.queue.memory.Load())
 }
 
 // A peer counts as connected only if all of its lanes are.

@@ -64,14 +64,14 @@ type Counters struct {
 	RejectedTooLarge atomic.Uint64 `counter:"messages_rejected_too_large" usage:"messages that the peer rejected for exceeding its receive limit"`
 
 	// ChunkSizeReached counts the appends that Config.ChunkSize split or kept from being merged.
-	ChunkSizeReached atomic.Uint64 `counter:"chunk_size_reached" usage:"appends that chunk-size split, or kept from sharing a unary RPC"`
+	ChunkSizeReached atomic.Uint64 `counter:"chunk_size_reached" usage:"appends that chunk-size split, or kept from being merged"`
 	// MessageSizeReached counts the appends that the peer's receive limit split, rejected or kept from
 	// being merged, and the snapshot frames that it cut short.
 	MessageSizeReached atomic.Uint64 `counter:"max_message_size_reached" usage:"appends and snapshot chunks that the peer's max-message-size limited"`
 	// MergeCountReached counts the appends that Config.MaxAppendCount kept from being merged.
-	MergeCountReached atomic.Uint64 `counter:"merged_append_count_reached" usage:"appends that append-count kept from sharing a unary RPC"`
+	MergeCountReached atomic.Uint64 `counter:"merged_append_count_reached" usage:"appends that append-count kept from being merged"`
 	// MergeSizeReached counts the appends that Config.MaxAppendSize kept from being merged.
-	MergeSizeReached atomic.Uint64 `counter:"merged_append_size_reached" usage:"appends that append-size kept from sharing a unary RPC"`
+	MergeSizeReached atomic.Uint64 `counter:"merged_append_size_reached" usage:"appends that append-size kept from being merged"`
 	// WindowReached counts the writes that left at most a quarter of the peer's flow-control window,
 	// which is when gRPC may have to wait.
 	WindowReached atomic.Uint64 `counter:"grpc_window_reached" usage:"writes to a connection that left at most a quarter of the peer's flow-control window"`
