@@ -21,8 +21,8 @@ import (
 const intervalColumns = "%7s %8s %9s %9s %9s %8s"
 
 // intervalPrinter displays the progress of a plain load as a table with a permanent row for each
-// interval, whether or not its output is a terminal. Before and between these rows, it behaves like
-// its progressPrinter.
+// interval, whether or not its output is a terminal. Below these rows, it behaves like its
+// progressPrinter.
 type intervalPrinter struct {
 	*progressPrinter
 	run *results.Run
@@ -38,11 +38,9 @@ func (ip *intervalPrinter) Show(p *study.Progress) {
 		ip.printHeading(p.Job.Repetition)
 	case isMeasured && iv.Drain:
 	case isMeasured && iv.Length > 0 && !iv.Warmup:
-		_ = ip.dir.WriteProgress(progressFields(p, ip.part))
 		ip.Notify(formatInterval(iv))
-	default:
-		ip.progressPrinter.Show(p)
 	}
+	ip.progressPrinter.Show(p)
 }
 
 func (ip *intervalPrinter) printHeading(repetition int) {

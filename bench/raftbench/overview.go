@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"path/filepath"
 	"strings"
 	"time"
@@ -93,7 +92,7 @@ func (f *runFlags) runOverview(cmd *cobra.Command) error {
 	if err := rundir.CreateOverview(o.Dir, plan...); err != nil {
 		return err
 	}
-	stdout := &continuation{out: cmd.OutOrStdout(), width: wrap.Width(cmd.OutOrStdout())}
+	stdout := doc.NewPrinter(cmd.OutOrStdout())
 	stderr := cmd.ErrOrStderr()
 	wrap.Printf(stderr, "Running %s (about %v by default) into %s\n",
 		humanize.Plural(len(parts), "experiment"), remaining.Round(10*time.Second), o.Dir)
@@ -119,7 +118,7 @@ func (f *runFlags) runOverview(cmd *cobra.Command) error {
 			return time.Duration(float64(recorded) * float64(time.Since(began)) / float64(done)).Round(time.Second)
 		}
 		remaining -= p.duration
-		progress.beginPart(fmt.Sprintf("%d/%d %s", i+1, len(parts), p.id), atPace(p.duration), atPace(remaining))
+		progress.beginPart(fmt.Sprintf("%d/%d %s", i+1, len(parts), p.id), began, atPace(p.duration), atPace(remaining))
 		done += p.duration
 
 		runErr := p.execute(cmd.Context(), progress)
@@ -129,7 +128,7 @@ func (f *runFlags) runOverview(cmd *cobra.Command) error {
 		}
 		if r != nil {
 			o.Runs[p.id] = r
-			errs = append(errs, stdout.print(o.Progress()))
+			errs = append(errs, ignoreClosedPipe(stdout.Print(o.Progress())))
 		}
 		if r == nil || stopsCommand(err) {
 			break
@@ -139,25 +138,9 @@ func (f *runFlags) runOverview(cmd *cobra.Command) error {
 	if len(o.Runs) > 0 {
 		errs = append(errs, o.Save())
 		f.linkLatest(stderr, o.Dir)
-		errs = append(errs, stdout.print(o.Digest()))
+		errs = append(errs, ignoreClosedPipe(stdout.Print(o.Digest())))
 	}
 	return errors.Join(errs...)
-}
-
-// continuation prints a document that grows at its end.
-type continuation struct {
-	out     io.Writer
-	width   int // fixed, so that resizing the terminal does not change what has been printed
-	printed string
-}
-
-// print prints what d has gained since the last call. The results have been saved, so a closed output
-// is not a failure.
-func (c *continuation) print(d doc.Document) error {
-	text := d.TextFor(c.width)
-	_, err := io.WriteString(c.out, strings.TrimPrefix(text, c.printed))
-	c.printed = text
-	return ignoreClosedPipe(err)
 }
 
 // planOverview prepares the parts of an overview, so that mistakes are found before anything runs. The

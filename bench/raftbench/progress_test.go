@@ -27,7 +27,7 @@ func TestProgressOfOnePart(t *testing.T) {
 
 	var log, terminal strings.Builder
 	printer := newProgressPrinter(&log, dir)
-	printer.beginPart("1/3 throughput", time.Minute, 3*time.Minute)
+	printer.beginPart("1/3 throughput", time.Now(), time.Minute, 3*time.Minute)
 	assert.Equal(t, "experiment 1/3 throughput, 4m0s left\n", log.String())
 
 	printer.terminal = &terminal
@@ -36,6 +36,36 @@ func TestProgressOfOnePart(t *testing.T) {
 		Activity: lab.Activity{Job: lab.Job{Variant: &experiment.Variant{}}},
 	})
 	assert.Contains(t, terminal.String(), "trial 1 of 8  ETA 3m50s  experiment 1/3 throughput")
+}
+
+// The bar of an overview covers all its parts.
+func TestProgressBar(t *testing.T) {
+	dir, err := rundir.Create(filepath.Join(t.TempDir(), "run"))
+	require.NoError(t, err)
+	defer dir.Close()
+
+	testutil.InVirtualTime(t, func(t *testing.T) {
+		var terminal strings.Builder
+		printer := newProgressPrinter(&terminal, dir)
+		printer.terminal = &terminal
+		printer.beginPart("2/3", time.Now().Add(-20*time.Second), time.Minute, 20*time.Second)
+		p := &study.Progress{Status: study.Status{Planned: 8}}
+		p.Job.Variant = &experiment.Variant{Variant: results.Variant{Name: strings.Repeat("x", 100)}}
+		for _, step := range []struct {
+			remaining time.Duration
+			bar       string
+		}{
+			{remaining: time.Minute, bar: "██░░░░░░░░"},
+			{remaining: 30 * time.Second, bar: "█████░░░░░"},
+			{remaining: 0, bar: "█████░░░░░"}, // unknown
+		} {
+			terminal.Reset()
+			p.Remaining = step.remaining
+			printer.Show(p)
+			assert.Equal(t, eraseLine+step.bar+" "+strings.Repeat("x", 67)+"…", terminal.String())
+			time.Sleep(30 * time.Second)
+		}
+	})
 }
 
 func TestProgressInLog(t *testing.T) {
@@ -109,8 +139,13 @@ func TestStatusLineAppearsBetweenRows(t *testing.T) {
 	p.Job = lab.Job{Variant: &experiment.Variant{}, Kind: results.TrialMeasured}
 	p.Interval = load.Interval{Length: time.Second, Operations: 1000}
 	for _, p.Interim = range []*lab.Interim{nil, {Throughput: 2000}, nil, {Throughput: 3000}} {
+		printer.lastUpdate = time.Time{} // a second has passed
 		printer.Show(p)
 	}
 	assert.Equal(t, 2, strings.Count(rows.String(), "\n"))
 	assert.Regexp(t, "ETA 1m0s  ops/s 2k.*ETA 1m0s  ops/s 3k", terminal.String())
+
+	p.Interim = nil
+	printer.Show(p)
+	assert.Regexp(t, "░ [^\r]*ops/s 1k[^\r]*$", terminal.String(), "it also stays below the last row")
 }

@@ -5,6 +5,7 @@ import (
 	"os"
 	"sync"
 
+	"golang.org/x/term"
 	"golang.org/x/text/runes"
 	"golang.org/x/text/transform"
 )
@@ -41,4 +42,13 @@ func File(w io.Writer) *os.File {
 	}
 	file, _ := w.(*os.File)
 	return file
+}
+
+// Terminal returns the [File] of w if that is a terminal, and otherwise nil. It takes escape codes, so the caller
+// must make its text printable.
+func Terminal(w io.Writer) *os.File {
+	if file := File(w); file != nil && term.IsTerminal(int(file.Fd())) {
+		return file
+	}
+	return nil
 }

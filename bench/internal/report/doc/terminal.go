@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"os"
 	"strings"
 	"unicode/utf8"
 
@@ -41,8 +42,31 @@ var terminalMarks = map[Severity]string{Passed: "✓", Warning: "!", Alert: "!!"
 
 // WriteText writes the brief form of the document as text, which fits w if that is a terminal. It
 // replaces control characters, and fails only if w does.
-func (d Document) WriteText(w io.Writer) error {
-	_, err := io.WriteString(w, d.TextFor(wrap.Width(w)))
+func (d Document) WriteText(w io.Writer) error { return NewPrinter(w).Print(d) }
+
+// Printer writes the text of a document that may grow at its end. It is not safe for concurrent use.
+type Printer struct {
+	out     io.Writer
+	hasBold bool
+	width   int // fixed, so that resizing the terminal does not change what has been printed
+	printed string
+}
+
+// NewPrinter returns a Printer for w. On a terminal, conclusions are bold, unless NO_COLOR is set.
+func NewPrinter(w io.Writer) *Printer {
+	p := &Printer{out: w, width: wrap.Width(w)}
+	if file := printable.Terminal(w); file != nil && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb" {
+		p.out = file
+		p.hasBold = true
+	}
+	return p
+}
+
+// Print writes what d has gained since the last call. It fails only if the output does.
+func (p *Printer) Print(d Document) error {
+	text := d.text(p.width, p.hasBold)
+	_, err := io.WriteString(p.out, strings.TrimPrefix(text, p.printed))
+	p.printed = text
 	return err
 }
 
@@ -50,9 +74,11 @@ func (d Document) WriteText(w io.Writer) error {
 // heading stays on one line.
 func (d Document) Text() string { return d.TextFor(0) }
 
-// TextFor returns what [Document.WriteText] writes to an output of the given [wrap.Width].
-func (d Document) TextFor(width int) string {
-	t := terminal{compact: d.Compact, margin: indent}
+// TextFor returns what [Document.WriteText] writes to an output of the given [wrap.Width], without bold text.
+func (d Document) TextFor(width int) string { return d.text(width, false) }
+
+func (d Document) text(width int, hasBold bool) string {
+	t := terminal{compact: d.Compact, hasBold: hasBold, margin: indent}
 	if width > 0 {
 		t.width = max(width, MinTextWidth)
 	}
@@ -82,11 +108,18 @@ func (d Document) TextFor(width int) string {
 type terminal struct {
 	out     strings.Builder
 	compact bool
+	hasBold bool   // the output takes escape codes
+	isBold  bool   // the current paragraph stands out
 	width   int    // 0 if the output is not a terminal
 	margin  string // precedes marks and commands; all other text is indented once more
 }
 
-func (t *terminal) line(text string) { t.out.WriteString(text + "\n") }
+func (t *terminal) line(text string) {
+	if t.isBold {
+		text = "\x1b[1m" + text + "\x1b[0m"
+	}
+	t.out.WriteString(text + "\n")
+}
 
 func (t *terminal) heading(text string) { t.line(wrap.Lines(printable.Line(text), t.width)) }
 
@@ -136,7 +169,9 @@ func (t *terminal) block(b Block) {
 			if heading := c.heading(); heading != "" {
 				t.wrap(t.margin, heading+":")
 			}
+			t.isBold = t.hasBold
 			t.paragraph(conclusionMark, c.Text)
+			t.isBold = false
 			for _, remark := range c.Remarks {
 				t.paragraph(strings.Repeat(" ", len(conclusionMark)), remark)
 			}
