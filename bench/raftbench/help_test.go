@@ -159,6 +159,31 @@ func TestShortHelpShowsAFault(t *testing.T) {
 	assert.Regexp(t, `# .*downtime.*\n.* --events 'kill leader`, help)
 }
 
+func TestHelpNamesTheTargets(t *testing.T) {
+	_, short, _ := raftbench(t.Context(), "run", "-h")
+	assert.Contains(t, short, "--target")
+	_, full, _ := raftbench(t.Context(), "help", "run")
+	assert.Contains(t, full, "--target raftkv|hashicorp|")
+}
+
+func TestCompletion(t *testing.T) {
+	for line, want := range map[string]string{
+		"run ":                 "chunk-size",
+		"show ":                "three-zones",
+		"run --batching ":      "greedy",
+		"run --batching none,": "none,greedy",
+		"run --target ":        "hashicorp",
+		"run --profile-kind ":  "mutex",
+		"overview --preset ":   "three-zones",
+		"cluster --storage ":   "wal",
+		"report --format ":     "csv",
+	} {
+		args := append([]string{cobra.ShellCompRequestCmd}, strings.Split(line, " ")...)
+		_, words, _ := raftbench(t.Context(), args...)
+		assert.Contains(t, strings.Fields(words), want, line)
+	}
+}
+
 // The list comes from the parser, which accepts no other forms.
 func TestFieldsListAllEvents(t *testing.T) {
 	_, list, _ := raftbench(t.Context(), "show", "--fields")

@@ -36,8 +36,12 @@ func addPresetFlag(cmd *cobra.Command, presets *[]request.Preset, targets *drive
 		*presets = append(*presets, preset)
 		return nil
 	})
-	names := cobra.FixedCompletions(experiment.PresetNames(), cobra.ShellCompDirectiveDefault)
-	_ = cmd.RegisterFlagCompletionFunc("preset", names) // it fails only for an unknown flag
+	_ = cmd.RegisterFlagCompletionFunc("preset", completeNames(experiment.PresetNames())) // the flag exists
+}
+
+// completeNames lets a shell complete built-in names, or files if none of them matches.
+func completeNames(names []string) cobra.CompletionFunc {
+	return cobra.FixedCompletions(names, cobra.ShellCompDirectiveDefault)
 }
 
 // applyClusterPresets applies presets to the configuration of the cluster command, which already has the

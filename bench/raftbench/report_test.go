@@ -172,8 +172,10 @@ func TestRunsOfOlderSchema(t *testing.T) {
 	}
 
 	runtest.Save(t, filepath.Join(runsRoot, "current"), runtest.Quick())
-	code, _, stderr := raftbench(t.Context(), "report", "latest")
+	code, latest, stderr := raftbench(t.Context(), "report", "latest")
 	assert.Equal(t, exitDone, code, stderr)
+	_, byDefault, _ := raftbench(t.Context(), "report")
+	assert.Equal(t, latest, byDefault)
 }
 
 // A run may come from someone else, so none of its strings may control the terminal.

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/results/param"
 	"raftlab/bench/internal/results/request"
 	"raftlab/internal/cli"
 	"raftlab/internal/printable"
@@ -123,6 +124,9 @@ func (f *runFlags) addSettingFlags(cmd *cobra.Command, groups ...cli.FlagGroup) 
 		Summary: `every setting is a flag; "show --fields" lists them all`,
 	}
 	for _, s := range new(experiment.DefaultSettings(experiment.NewRegistry())).All() {
+		if s.Name == param.Target.Name {
+			s, _ = new(experiment.DefaultSettings(f.targets)).Lookup(s.Name) // which describes all targets
+		}
 		value := settingFlag{setting: s, cmd: cmd, add: f.addSetting}
 		cmd.Flags().VarP(value, s.Name, settingShorthands[s.Name], s.Usage)
 		listsIt := func(g cli.FlagGroup) bool { return slices.Contains(g.Flags, s.Name) }

@@ -52,6 +52,7 @@ func newShowCommand(targets *driver.Registry) *cobra.Command {
 			_, err = strings.NewReplacer("\r\n", "\n", "\r", "\n").WriteString(out, string(source))
 			return err
 		},
+		ValidArgsFunction: completeNames(slices.Concat(experiment.Names(), experiment.PresetNames())),
 	}
 	cmd.Flags().BoolVar(&showSettings, "fields", false, "list settings with their types and defaults")
 	return cmd

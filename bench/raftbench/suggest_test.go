@@ -49,6 +49,18 @@ func TestNamesFromOtherSoftware(t *testing.T) {
 	}
 }
 
+func TestHabitsFromOtherLoadGenerators(t *testing.T) {
+	for line, want := range map[string]string{
+		"run --json":          "(did you mean --format json?)",
+		"report --json":       "(did you mean --format json?)",
+		"run 127.0.0.1:21001": "(did you mean raftbench run --endpoints 127.0.0.1:21001?)",
+	} {
+		code, _, stderr := raftbench(t.Context(), strings.Fields(line)...)
+		assert.Equal(t, exitUsage, code, line)
+		assert.Contains(t, stderr, want, line)
+	}
+}
+
 func TestEveryMappedOptionSuggestsItsSetting(t *testing.T) {
 	options := 0
 	for _, s := range new(experiment.DefaultSettings(experiment.NewRegistry())).All() {

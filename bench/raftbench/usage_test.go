@@ -116,7 +116,7 @@ func TestUsageErrors(t *testing.T) {
 		// Other commands.
 		{args: "show", want: "show requires an experiment, a preset or --fields"},
 		{args: "show nothing", want: `unknown experiment or preset "nothing"`},
-		{args: "report", want: "usage: raftbench report RUN|latest..."},
+		{args: "report", want: "there are no runs in profiles yet"},
 		{args: "report latest", want: "there are no runs in profiles yet"},
 		{args: "report latest --format pdf", want: `format "pdf" is not one of`},
 		{args: "view --addr :0", want: `addr=":0" must be a loopback address`},

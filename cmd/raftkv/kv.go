@@ -19,8 +19,9 @@ import (
 
 func putCommand(opts *globalOptions) *cobra.Command {
 	return &cobra.Command{
-		Use:   "put KEY VALUE",
-		Short: "Write a key",
+		Use:        "put KEY VALUE",
+		SuggestFor: []string{"set", "write"},
+		Short:      "Write a key",
 		Long: "Write a key. If VALUE is -, the value is read from standard input. If VALUE begins with a dash, put " +
 			"-- before it.",
 		Example: `  raftkv put greeting hello
@@ -42,8 +43,8 @@ func putCommand(opts *globalOptions) *cobra.Command {
 }
 
 func addReadFlag(cmd *cobra.Command, mode *client.ReadMode) *cobra.Command {
-	usage := "consistency `MODE` of the read: " + strings.Join(client.ReadModeNames(), ", ") +
-		". A stale read may miss acknowledged writes; the other modes always return the latest value. " +
+	usage := "consistency of the read, `" + strings.Join(client.ReadModeNames(), "|") +
+		"`. A stale read may miss acknowledged writes; the other modes always return the latest value. " +
 		"Any node can serve follower and stale reads. Lease reads assume bounded clock drift"
 	cmd.Flags().Func("read", usage+" (default: linearizable)", func(name string) (err error) {
 		*mode, err = client.ParseReadMode(name)

@@ -111,14 +111,14 @@ func newRoot() *cobra.Command {
 	}
 	endpoints := strings.Split(cmp.Or(os.Getenv("RAFTKV_ENDPOINTS"), "127.0.0.1:21001"), ",")
 	flags := root.PersistentFlags()
-	cli.FormatFlag(flags, &opts.output, "output", "o", "output `FORMAT`: text or json")
+	cli.FormatFlag(flags, &opts.output, "output", "o", "output format, `text|json`")
 	flags.DurationVar(&opts.timeout, "timeout", 10*time.Second,
 		"give up on the command after `DUR`; for serve, the time allowed for a graceful shutdown")
 	flags.StringSliceVar(&opts.endpoints, "endpoints", endpoints,
 		"comma-separated client `ADDRS` of one or more nodes (env: RAFTKV_ENDPOINTS)")
 	cli.TLSFlags(flags, &opts.tls)
-	flags.StringVar(&opts.logLevel, "log-level", "info", "log `LEVEL`: debug, info, warn or error")
-	cli.FormatFlag(flags, &opts.logFormat, "log-format", "", "log `FORMAT`: text or json; logs go to stderr")
+	flags.StringVar(&opts.logLevel, "log-level", "info", "log level, `debug|info|warn|error`")
+	cli.FormatFlag(flags, &opts.logFormat, "log-format", "", "log format, `text|json`; logs go to stderr")
 
 	root.AddCommand(
 		serveCommand(opts),

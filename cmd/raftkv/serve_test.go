@@ -282,6 +282,9 @@ func TestServeRejectsInvalidFlags(t *testing.T) {
 		{"version -o yaml", 2, `output="yaml" is not one of text, json`},
 		{"sing", 2, `unknown command "sing"; raftkv --help lists the commands`},
 		{"srve", 2, `unknown command "srve" (did you mean serve?)`},
+		{"set k v", 2, `unknown command "set" (did you mean put?)`},
+		{"get k --json", 2, "unknown flag --json (did you mean --log-format json or --output json?)"},
+		{"get localhost:1 k", 2, "localhost:1 is an address (did you mean raftkv get --endpoints localhost:1?)"},
 		{"cluster statsu", 2, `unknown command "statsu" (did you mean status?)`},
 	} {
 		t.Run(test.args, func(t *testing.T) {

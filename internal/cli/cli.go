@@ -1,10 +1,11 @@
 // Package cli holds what the command lines of raftkv and raftbench have in common: exit codes,
-// usage errors, help texts, signal handling and TLS flags.
+// usage errors, help texts, shell completion, signal handling and TLS flags.
 //
 // A program builds a tree of cobra commands and passes it to [Run].
 package cli
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -51,7 +52,6 @@ func Run(
 ) int {
 	root.SilenceErrors = true
 	root.SilenceUsage = true
-	root.CompletionOptions.HiddenDefaultCmd = true
 	var helpErr error // cobra's help functions cannot return one
 	root.SetHelpFunc(func(cmd *cobra.Command, _ []string) {
 		if helpErr = checkCommand(cmd, cmd.Flags().Args()); helpErr == nil {
@@ -91,8 +91,10 @@ func wrapCommands(cmd *cobra.Command, exitCode func(error) int) {
 	for _, sub := range cmd.Commands() {
 		wrapCommands(sub, exitCode)
 	}
-	cmd.Flags().VisitAll(widenDuration)
-	cmd.PersistentFlags().VisitAll(widenDuration)
+	for _, flags := range []*pflag.FlagSet{cmd.Flags(), cmd.PersistentFlags()} {
+		flags.VisitAll(widenDuration)
+		flags.VisitAll(func(flag *pflag.Flag) { completeValues(cmd, flag) })
+	}
 	if cmd.HasSubCommands() {
 		cmd.Args = cobra.ArbitraryArgs
 		cmd.RunE = runGroup
@@ -108,7 +110,7 @@ func wrapCommands(cmd *cobra.Command, exitCode func(error) int) {
 	}
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		if err := check(cmd, args); err != nil {
-			return Usagef("%w; usage: %s", err, cmd.UseLine())
+			return cmp.Or(NoAddress(cmd, args), Usagef("%w; usage: %s", err, cmd.UseLine()))
 		}
 		return nil
 	}
@@ -145,6 +147,9 @@ func (v durationValue) Set(text string) error {
 func checkCommand(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 || !cmd.HasSubCommands() {
 		return nil
+	}
+	if err := NoAddress(cmd, args[:1]); err != nil {
+		return err
 	}
 	if hint := didYouMeanCommand(args[0], cmd); hint != "" {
 		return Usagef("unknown command %q%s", args[0], hint)
