@@ -111,7 +111,7 @@ func (l *Liveness) Dialer(dial Func) Func {
 }
 
 // Watch monitors a connection until it is closed. It ignores anything but an [EmulatedConn], a *net.TCPConn,
-// and a wrapper whose NetConn method returns one.
+// and the wrappers whose NetConn methods lead to one.
 func (l *Liveness) Watch(conn net.Conn) {
 	if l.MinTimeout <= 0 {
 		return
@@ -123,8 +123,9 @@ func (l *Liveness) Watch(conn net.Conn) {
 			return state, err
 		}})
 	}
-	if wrapper, ok := conn.(interface{ NetConn() net.Conn }); ok {
-		conn = wrapper.NetConn()
+	type wrapper interface{ NetConn() net.Conn }
+	for w, ok := conn.(wrapper); ok; w, ok = conn.(wrapper) {
+		conn = w.NetConn()
 	}
 	socket, isTCP := conn.(*net.TCPConn)
 	if !isTCP {

@@ -1,10 +1,12 @@
 package dial
 
 import (
+	"net"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 )
 
@@ -53,4 +55,24 @@ func TestOnlyProgressEndsSilence(t *testing.T) {
 		socket.update(tcpStateFromInfo(&test.after), now.Add(time.Second))
 		assert.Equal(t, test.want, socket.state.silence, name)
 	}
+}
+
+type wrappedConn struct{ net.Conn }
+
+func (c wrappedConn) NetConn() net.Conn { return c.Conn }
+
+// With an emulated link, a socket of raftkv has two wrappers.
+func TestWatchFindsTheSocketBelowAllWrappers(t *testing.T) {
+	listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	defer func() { _ = listener.Close() }()
+	socket, err := OrTCP(nil)(t.Context(), listener.Addr().String())
+	require.NoError(t, err)
+	defer func() { _ = socket.Close() }()
+
+	liveness := Liveness{MinTimeout: DeadConnTimeout}
+	liveness.Watch(wrappedConn{Conn: wrappedConn{Conn: socket}})
+	liveness.mu.Lock()
+	defer liveness.mu.Unlock()
+	assert.Len(t, liveness.sockets, 1)
 }

@@ -12,6 +12,7 @@ import (
 
 	"raftlab/internal/dial"
 	"raftlab/internal/host"
+	"raftlab/internal/rawconn"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 	"raftlab/transport/auth"
 )
@@ -86,11 +87,18 @@ func (d *nodeDialer) nodeAt(address string) uint64 {
 // listen address, because a machine behind NAT often can't reach its own public address.
 func (d *nodeDialer) dialClientPort(ctx context.Context, address string) (net.Conn, error) {
 	if bound, isTCP := d.bound.(*net.TCPAddr); isTCP && address == d.advertised {
-		address = bound.String()
-	} else if d.customDial != nil {
-		return d.customDial(ctx, address)
+		return socketDialer(nil)(ctx, bound.String())
 	}
-	return new(net.Dialer).DialContext(ctx, "tcp", address)
+	return socketDialer(d.customDial)(ctx, address)
+}
+
+// socketDialer returns the dialer behind all connections of a node, which uses TCP unless custom replaces it. gRPC
+// cannot set TCP_USER_TIMEOUT on them, so [dial.Liveness] must watch them.
+func socketDialer(custom dial.Func) dial.Func {
+	connect := dial.OrTCP(custom)
+	return func(ctx context.Context, address string) (net.Conn, error) {
+		return rawconn.Wrap(connect(ctx, address))
+	}
 }
 
 // describeAll calls Describe on the nodes at all addresses, and returns a response or an error for

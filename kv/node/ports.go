@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 
+	"raftlab/internal/rawconn"
 	"raftlab/kv/internal/listener"
 	"raftlab/transport/auth"
 )
@@ -75,7 +76,7 @@ func (n *Node) servePorts() {
 		if n.certificate != nil {
 			protocol = listener.TLS
 		}
-		l := listener.New(inner, listener.Config{
+		l := listener.New(rawconn.Listener{Listener: inner}, listener.Config{
 			Protocol:     protocol,
 			FileReserve:  fileReserve,
 			MemoryLimit:  n.cfg.memoryLimit(),

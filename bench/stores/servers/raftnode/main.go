@@ -1,7 +1,7 @@
 // Command raftnode runs one node of a key-value store that consists of a Raft library and a minimal
 // gRPC server. It serves the Put, Get and Status RPCs of raftkv's API, so that the libraries can be
 // compared with everything else being equal. That includes raftkv's own tuning of the garbage
-// collector and of the gRPC server.
+// collector, of the gRPC server and of its sockets.
 package main
 
 import (
@@ -18,6 +18,7 @@ import (
 	"raftlab/bench/stores/hashicorp"
 	"raftlab/bench/stores/servers/internal/options"
 	"raftlab/bench/target"
+	"raftlab/internal/rawconn"
 	"raftlab/kv/node"
 	"raftlab/kv/setting"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
@@ -83,7 +84,7 @@ func serve(ctx context.Context, open func(config) (store, error), c config, addr
 	kvv1.RegisterKVServer(server, &kvServer{store: s})
 	clusterv1.RegisterClusterServer(server, &statusServer{store: s})
 	defer context.AfterFunc(ctx, server.Stop)()
-	return server.Serve(lis)
+	return server.Serve(rawconn.Listener{Listener: lis})
 }
 
 // kvServer exposes a store over gRPC. It has none of the validation, retries and sessions of a
