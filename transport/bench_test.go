@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"context"
 	"fmt"
 	"testing"
 	"time"
@@ -46,7 +47,7 @@ type countingNode struct {
 	step func()
 }
 
-func (n *countingNode) Step(uint64, *pb.Message) error {
+func (n *countingNode) Step(context.Context, uint64, *pb.Message) error {
 	n.step()
 	return nil
 }

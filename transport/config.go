@@ -3,6 +3,8 @@ package transport
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -86,8 +88,18 @@ type Config struct {
 	IsLeader func() bool
 	// Dial connects to a peer port. If it is nil, the transport dials TCP.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
-	// Certificate enables mutual TLS: each peer must present a certificate for the node ID that it
-	// claims. If it is nil, connections are plaintext.
+	// TLS enables mutual TLS with your own certificates. It serves both sides of a connection, so give it
+	// this node's certificate, which must be valid for servers and for clients, and your CA as RootCAs. The
+	// transport always requires a client certificate, and verifies it against ClientCAs, or else RootCAs. If
+	// you verify certificates yourself, as SPIFFE's libraries do, set InsecureSkipVerify and a callback instead
+	// of these pools. Without TLS or Certificate, connections are plaintext.
+	TLS *tls.Config
+	// CanActAs reports whether a certificate, which has been verified as TLS asks, belongs to the node with the
+	// given ID. It checks both the peers that this node dials and those that call it, and replaces the check
+	// of the host name. If it is nil, a dialed peer needs a certificate for its host, and any certificate from
+	// your CA may call as any node. It is called concurrently.
+	CanActAs func(certificate *x509.Certificate, nodeID uint64) bool
+	// Certificate takes the place of TLS and CanActAs for certificates with the node IDs of package auth.
 	Certificate *auth.Certificate
 	// Logger receives connection failures, rejections and snapshot transfers. The default is
 	// slog.Default().
@@ -130,6 +142,7 @@ func (c Config) Validate() error {
 		checkRange("MaxQueueBytes", c.MaxQueueBytes, 0, math.MaxInt64),
 		checkRange("GRPCWindow", c.GRPCWindow, 0, math.MaxInt32),
 		checkRange("SnapshotTimeout", c.SnapshotTimeout, 0, math.MaxInt64),
+		c.checkTLS(),
 	)
 }
 

@@ -4,6 +4,16 @@
 //
 // # Use
 //
+// A service needs seven calls:
+//
+//	New              creates the transport of one raft.Node
+//	ServerOptions    returns the options of the gRPC server for the peer port
+//	Register         adds the transport to that server
+//	SetPeers         names the members, and shuts out those that have left
+//	Send             sends the messages of a Ready
+//	MaxProposalSize  returns the size above which you must reject a proposal
+//	Close            stops the transport
+//
 // Give the transport your raft.Node, serve it on a port for peers, and name those peers:
 //
 //	node := raft.StartNode(raftConfig, raftPeers)
@@ -26,14 +36,24 @@
 //	// Apply rd.Snapshot and rd.CommittedEntries.
 //	node.Advance()
 //
-// That is all: the transport calls the node's Step, ReportUnreachable and ReportSnapshot. An entry may
-// have up to 256 MiB, also in a proposal that a follower forwards. A snapshot may have any size, and
-// arrives with its data in the follower's Ready. The package's example is a complete program.
+// That is all: the transport calls the node's Step, ReportUnreachable and ReportSnapshot. A proposal may
+// have up to 256 MiB, also if a follower forwards it. Check [Transport.MaxProposalSize] before you propose,
+// because a larger entry would stall replication. A snapshot may have any size, and arrives with its data
+// in the follower's Ready. The package's example is a complete program.
 //
-// When the members change, call [Transport.SetPeers] again. A node that joins must be able to respond
-// to its leader, so either give it the members or set [NodeHandler.Address] on all nodes.
-// Connections are plaintext, and anyone can pose as a peer, unless you set [Config.Certificate].
-// [Transport.PeerStats] says why a peer is not reached.
+// When you have applied a change of the members, call [Transport.SetPeers] again. A node that you leave
+// out can then write nothing. A node that joins must be able to respond to its leader, so set
+// [NodeHandler.Address] on all nodes. [Transport.PeerStats] says why a peer is not reached.
+//
+// Connections are plaintext, and anyone can pose as a peer, unless you set [Config.TLS]. Add
+// [Config.CanActAs] to tie each certificate to its node, by a DNS name or a SPIFFE ID:
+//
+//	cfg := transport.Config{
+//		TLS: &tls.Config{Certificates: []tls.Certificate{own}, RootCAs: ca},
+//		CanActAs: func(c *x509.Certificate, id uint64) bool {
+//			return c.VerifyHostname(fmt.Sprintf("node%d.example.org", id)) == nil
+//		},
+//	}
 //
 // Delivery is best effort, which is all that Raft requires. Raft is much faster, however, if
 // messages are rarely lost or reordered and if heartbeats are never late. The rest of this comment
@@ -79,11 +99,14 @@
 // # Pipelining, flow control and backpressure
 //
 // With [PeerTransportStream], a lane pipelines its frames on one long-lived stream, and the
-// receiver acknowledges them cumulatively. With [PeerTransportUnary], a lane waits for the response
-// to each frame of entries, which limits it to one such frame per round trip. The appends that are
-// queued meanwhile are merged as far as they fit into one frame, and so are the heartbeats. The lane
-// does not wait after a heartbeat, an append without entries or a response to either, because these
-// need no order and must not hold up entries.
+// receiver acknowledges them cumulatively. Raft builds an append for each proposal, and a gRPC message
+// costs more than a small entry does. So the appends that wait in a lane are merged, up to 32 KiB, and
+// the follower responds once for all of them. A lane never waits in order to merge.
+//
+// With [PeerTransportUnary], a lane waits for the response to each frame of entries, which limits it
+// to one such frame per round trip. The appends that are queued meanwhile are merged as far as they fit
+// into one frame, and so are the heartbeats. The lane does not wait after a heartbeat, an append without
+// entries or a response to either, because these need no order and must not hold up entries.
 //
 // HTTP/2 flow control bounds the bytes in flight on a stream, so a lane's throughput is at most
 // [Config.GRPCWindow] per round trip. When the window is full, the lane's goroutine blocks and its
@@ -119,8 +142,12 @@
 //
 // # Untrusted input
 //
-// With either codec, the receiver checks the sender and every declared size before it allocates
-// memory in proportion to that size. It holds at most one partial entry and one snapshot per sender.
+// With either codec, the receiver checks the sender before it keeps any data. An entry or a snapshot
+// that arrives in pieces takes at most eight times the bytes that have arrived, whatever size its sender
+// declares. The partial entries of all senders together take at most 1 GiB, beyond which the one that
+// has been idle longest is discarded. A node receives one snapshot at a time. Besides that, gRPC buffers
+// a flow-control window and a message for each stream.
+//
 // Malformed messages, which would make Raft panic or corrupt its state, never reach the handler. The
 // transport does not know the node's log, so it cannot tell whether a well-formed one is true.
 //
@@ -132,7 +159,7 @@
 //	Transport.Send  peers.go             looks up the peer
 //	peer            peer.go              chooses the lane
 //	sendQueue       queue.go             buffers the message, bounded in bytes and messages
-//	  merging       merge.go             joins the appends that wait for a unary RPC
+//	  merging       merge.go             joins the appends that wait
 //	lane            lane.go              drains the queue, and for each message:
 //	  split         split.go             splits it into frames that fit the peer's limit
 //	  frameSender   sender*.go           sends them on the stream or in unary RPCs
@@ -141,6 +168,7 @@
 //	------------------------------------ network ------------------------------------
 //	peerCodec       codec*.go, decode.go decodes the frame
 //	receiveStream   receive.go           checks the sender
+//	  admission     admission.go, tls.go rejects nodes that were dropped, and wrong certificates
 //	  reassembler   reassemble.go        joins the fragments of an entry
 //	  validation    validate.go          rejects messages that Raft cannot handle
 //	Handler.Step                         receives the message on the reading goroutine

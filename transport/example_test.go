@@ -30,11 +30,9 @@ func Example() {
 	}
 
 	applied := make(chan int, len(peers))
-	var node raft.Node
 	var running sync.WaitGroup
 	for i, self := range peers {
 		n, storage := startRaft(self.ID)
-		node = n
 		running.Go(func() {
 			defer n.Stop()
 			cfg := transport.Config{Logger: slog.New(slog.DiscardHandler)}
@@ -46,22 +44,14 @@ func Example() {
 			defer t.Close()
 			t.SetPeers(peers)
 
+			if i == 0 {
+				running.Go(func() { propose(ctx, n, t, make([]byte, 10<<20)) })
+			}
 			var first sync.Once
 			runRaft(ctx, n, storage, t, func(value []byte) { first.Do(func() { applied <- len(value) }) })
 		})
 	}
 
-	// Propose waits for an election. Unless this node wins it, it forwards the value to the leader.
-	// Raft loses a proposal if the leader changes, so clients always need to retry.
-	running.Go(func() {
-		for ctx.Err() == nil {
-			_ = node.Propose(ctx, make([]byte, 10<<20))
-			select {
-			case <-time.After(5 * time.Second):
-			case <-ctx.Done():
-			}
-		}
-	})
 	for range peers {
 		fmt.Println("applied", <-applied>>20, "MiB")
 	}
@@ -71,6 +61,23 @@ func Example() {
 	// applied 10 MiB
 	// applied 10 MiB
 	// applied 10 MiB
+}
+
+// propose proposes a value until ctx is done. Raft loses a proposal if the leader changes, so clients always
+// need to retry.
+func propose(ctx context.Context, n raft.Node, t *transport.Transport, value []byte) {
+	if len(value) > t.MaxProposalSize() {
+		log.Printf("the value has %d bytes, but the limit is %d", len(value), t.MaxProposalSize())
+		return
+	}
+	for ctx.Err() == nil {
+		// Propose waits for an election. Unless this node wins it, it forwards the value to the leader.
+		_ = n.Propose(ctx, value)
+		select {
+		case <-time.After(5 * time.Second):
+		case <-ctx.Done():
+		}
+	}
 }
 
 // startRaft starts a member of a new cluster of three.

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"context"
 	"io"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -18,8 +19,9 @@ type Handler interface {
 
 	// Step receives a complete, validated message that arrived on a connection of the given
 	// cluster. The handler takes ownership of m. If the node belongs to a different cluster, Step
-	// must return an error, which closes the connection.
-	Step(clusterID uint64, m *raftpb.Message) error
+	// must return an error, which closes the connection. [Transport.Close] cancels ctx, and then waits
+	// for Step to return.
+	Step(ctx context.Context, clusterID uint64, m *raftpb.Message) error
 
 	// ReportUnreachable reports that messages to a peer were dropped. It is called once when a
 	// connection breaks or a queue overflows, and for every message to an unknown peer.
@@ -53,7 +55,8 @@ type Handler interface {
 	AcceptSnapshot(clusterID uint64, m *raftpb.Message) (SnapshotWriter, error)
 
 	// SetMaxEntrySize receives the size, in bytes, of the largest encoded Raft entry that this node
-	// and all its peers accept. It is called from [New] and whenever the size changes.
+	// and all its peers accept. It is called from [New] and whenever the size changes. Most services
+	// ask [Transport.MaxProposalSize] instead.
 	SetMaxEntrySize(bytes uint64)
 
 	// ReportRejected reports that the cluster permanently rejects this node, because the node has

@@ -51,16 +51,13 @@ func (s service) Hello(ctx context.Context, req *transportv1.HelloRequest) (*tra
 	if err == nil && self.ClusterID == 0 {
 		err = s.claim.acquire(self.NodeID, req.GetClusterId())
 	}
+	if err == nil {
+		err = s.admit(caller, req.GetEpoch(), req.GetLeaderCommit())
+	}
 	if err != nil {
 		return nil, s.reject(req.GetFrom(), err)
 	}
-
-	if restarted := s.handshakes.add(caller, req.GetEpoch()); restarted {
-		s.reassembler.forget(caller.ID)
-	}
-	if member.ID == 0 {
-		s.addDiscovered(caller)
-	} else if p := (*s.peers.Load())[caller.ID]; p != nil {
+	if p := (*s.peers.Load())[caller.ID]; p != nil && member.ID != 0 {
 		s.setReceiveLimit(p.counters, req.GetReceiveLimitBytes())
 	}
 

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/stats"
@@ -87,7 +88,7 @@ func (n *fakeNode) Identity() Identity {
 	return n.identity
 }
 
-func (n *fakeNode) Step(cluster uint64, m *pb.Message) (err error) {
+func (n *fakeNode) Step(_ context.Context, cluster uint64, m *pb.Message) (err error) {
 	time.Sleep(time.Duration(n.stepDelay.Load()))
 	n.withLock(func() {
 		if n.identity.ClusterID != 0 && cluster != n.identity.ClusterID {
@@ -426,4 +427,29 @@ func heartbeat(from, to uint64) *pb.Message {
 		Type: pb.MsgHeartbeat.Enum(), To: new(to), From: new(from), Term: new(uint64(3)), Commit: new(uint64(1)),
 		Context: make([]byte, 8),
 	}
+}
+
+// steppingNode is a Node that passes each message to a function.
+type steppingNode struct {
+	step func(context.Context, *pb.Message) error
+}
+
+func (n steppingNode) Step(ctx context.Context, m *pb.Message) error { return n.step(ctx, m) }
+func (steppingNode) ReportUnreachable(uint64)                        {}
+func (steppingNode) ReportSnapshot(uint64, raft.SnapshotStatus)      {}
+
+// startInPlaceOf stops a server in memory, and serves a transport with the zero Config at its address.
+func startInPlaceOf(t *testing.T, s *testServer, h Handler) *Transport {
+	t.Helper()
+	s.stop()
+	replacement := New(Config{Logger: slog.New(slog.DiscardHandler)}, h)
+	server := grpc.NewServer(replacement.ServerOptions()...)
+	replacement.Register(server)
+	listener := s.network.Listen(s.address)
+	go server.Serve(listener) //nolint:errcheck // returns when the server stops
+	t.Cleanup(func() {
+		replacement.Close()
+		server.Stop()
+	})
+	return replacement
 }

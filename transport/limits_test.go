@@ -220,3 +220,30 @@ func TestReactiveChunkingForgetsAcknowledgedMessages(t *testing.T) {
 		assert.LessOrEqual(t, len(unacked), ackAfterFrames+1)
 	})
 }
+
+// The entry has the longest encoding that its other fields can have.
+func TestLargestProposal(t *testing.T) {
+	for _, chunking := range []string{ChunkingNone, ChunkingFragment} {
+		if chunking == ChunkingFragment && testing.Short() {
+			continue // it moves 256 MiB
+		}
+		a, b := startPair(t, Config{Chunking: chunking})
+		m := appendMessage(1<<63, 0)
+		m.Term, m.Entries[0].Term = new(uint64(1<<63)), new(uint64(1<<63))
+		m.Entries[0].Data = make([]byte, a.transport.MaxProposalSize())
+		a.transport.Send([]*pb.Message{m})
+		b.waitForEntries(t, m)
+	}
+}
+
+func TestOversizedProposalIsLogged(t *testing.T) {
+	testutil.InVirtualTime(t, func(t *testing.T) {
+		a, b := startPairInMemory(t, Config{})
+		require.Equal(t, 256<<20, a.transport.MaxProposalSize())
+		m := proposal(1, 2)
+		m.Entries[0].Data = make([]byte, 256<<20+1)
+		assert.False(t, isDelivered(a, b, m))
+		assert.Equal(t, 1, a.logs.Count("its data has 268435457 bytes, but the limit is 268435456"))
+		assert.True(t, isDelivered(a, b, proposal(1, 2)))
+	})
+}

@@ -105,7 +105,9 @@ func continues(next, previous *pb.Message) bool {
 // in later, each of which continues the one before. It shares their entries, modifies none of them, and occupies
 // the queue as all of them did. The follower acknowledges only its last index, which frees all of them from
 // Raft's flow control. The other messages move to the start of later, and are returned as passed.
-func mergeAppends(first queuedMessage, later []queuedMessage, count int) (merged queuedMessage, passed []queuedMessage) {
+func mergeAppends(
+	first queuedMessage, later []queuedMessage, count int,
+) (merged queuedMessage, passed []queuedMessage) {
 	m := first.message
 	merged = first
 	merged.message = &pb.Message{

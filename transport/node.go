@@ -23,6 +23,7 @@ type localNode struct {
 	cfg      Config
 	chunking ChunkingStrategy
 	codec    peerCodec
+	tls      *peerTLS
 	handler  Handler
 	log      *slog.Logger
 
@@ -31,6 +32,7 @@ type localNode struct {
 	lastEpoch       atomic.Uint64
 	handshakes      handshakeTable
 	streams         streamCounts
+	progress        logProgress
 	snapshotLimiter snapshotLimiter
 
 	ctx    context.Context // canceled by Close
@@ -45,6 +47,7 @@ func newLocalNode(cfg Config, h Handler) *localNode {
 		cfg:             cfg,
 		chunking:        LookupChunking(cfg.Chunking),
 		codec:           codecs[cfg.Codec],
+		tls:             newPeerTLS(cfg),
 		handler:         h,
 		log:             cfg.Logger,
 		handshakes:      handshakeTable{byNode: make(map[uint64]handshake)},
@@ -84,6 +87,7 @@ type remoteNode struct {
 	crashes        *crashDetector
 	liveness       dial.Liveness
 	onReceiveLimit func(limit uint64) // called with the peer's limit after every handshake
+	onFailure      func()             // called when a lane has failed to connect, or has lost its connection
 }
 
 // reportUnreachableOnce reports the peer to Raft, at most once until a lane connects again.

@@ -18,7 +18,8 @@ import (
 // goroutine that calls Send.
 type Node interface {
 	// Step receives a message from a peer, and owns it. An error closes that peer's stream, whose
-	// messages in flight are then lost. The peer reconnects.
+	// messages in flight are then lost. The peer reconnects. Step must return once ctx is done, which
+	// [Transport.Close] brings about.
 	Step(ctx context.Context, m *raftpb.Message) error
 	// ReportUnreachable reports that messages to a peer were dropped.
 	ReportUnreachable(id uint64)
@@ -35,7 +36,7 @@ type Node interface {
 //	Identity, ReportRejected      incarnations, which keep out a node that has lost its data
 //	OpenSnapshot, AcceptSnapshot  snapshots that are streamed instead of held in memory
 //	SuspectCrash                  crash detection; see Config.DetectCrashes
-//	SetMaxEntrySize               the largest entry, so that you can reject larger proposals
+//	SetMaxEntrySize               notice of each change in the size of the largest entry
 type NodeHandler struct {
 	// ID is the node's Raft ID. It is required.
 	ID uint64
@@ -61,11 +62,11 @@ func (h NodeHandler) Identity() Identity {
 
 // Step implements [Handler]. It drops a forwarded proposal that the node does not accept within a
 // second, and those that have been sent behind it.
-func (h NodeHandler) Step(_ uint64, m *raftpb.Message) error {
+func (h NodeHandler) Step(ctx context.Context, _ uint64, m *raftpb.Message) error {
 	if m.GetType() != raftpb.MsgProp {
-		return h.Node.Step(context.Background(), m)
+		return h.Node.Step(ctx, m)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), maxProposalWait)
+	ctx, cancel := context.WithTimeout(ctx, maxProposalWait)
 	defer cancel()
 	if err := h.Node.Step(ctx, m); err != nil {
 		return fmt.Errorf("node %d has not accepted a forwarded proposal: %w", h.ID, err)
@@ -90,9 +91,10 @@ func (NodeHandler) OpenSnapshot(m *raftpb.Message, _ bool) (io.WriterTo, error) 
 	return bytes.NewReader(m.GetSnapshot().GetData()), nil
 }
 
-// AcceptSnapshot implements [Handler]. It collects the data in memory, however large it is.
+// AcceptSnapshot implements [Handler]. It collects the data in memory, however large it is. That takes an eighth
+// more than its size, or twice its size if the sender's OpenSnapshot streams it.
 func (h NodeHandler) AcceptSnapshot(uint64, *raftpb.Message) (SnapshotWriter, error) {
-	return &snapshotBuffer{node: h.Node}, nil
+	return &snapshotBuffer{node: h.Node, ctx: context.Background()}, nil
 }
 
 // ReportAppendsLost implements [Handler], and does nothing.
@@ -109,17 +111,22 @@ func (NodeHandler) ReportRejected(error) {}
 
 // snapshotBuffer is a SnapshotWriter that puts the data back into its MsgSnap.
 type snapshotBuffer struct {
-	bytes.Buffer
-
 	node Node
+	ctx  context.Context // the transport's, which sets it along with the size of data
+	data assembly
+}
+
+func (b *snapshotBuffer) Write(p []byte) (int, error) {
+	b.data.write(p)
+	return len(p), nil
 }
 
 // Needed leaves it to Raft to ignore an obsolete snapshot.
 func (*snapshotBuffer) Needed() bool { return true }
 
 func (b *snapshotBuffer) Commit(m *raftpb.Message) error {
-	m.Snapshot.Data = b.Bytes()
-	return b.node.Step(context.Background(), m)
+	m.Snapshot.Data = b.data.bytes()
+	return b.node.Step(b.ctx, m)
 }
 
 func (*snapshotBuffer) Abort() {}

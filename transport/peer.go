@@ -39,6 +39,7 @@ func (t *Transport) startPeer(info Peer, previous *peer) *peer {
 		r.counters = previous.counters
 	}
 	r.onReceiveLimit = func(limit uint64) { t.setReceiveLimit(r.counters, limit) }
+	r.onFailure = func() { t.forgetIfGone(info.ID) }
 
 	ctx, cancel := context.WithCancel(t.ctx)
 	p := &peer{remoteNode: r, cancel: cancel, snapshots: newSnapshotSender(ctx, r)}

@@ -21,6 +21,7 @@ import (
 func (t *Transport) Send(messages []*pb.Message) {
 	peers := *t.peers.Load()
 	for _, m := range messages {
+		t.progress.observe(m)
 		// A former leader forwards a follower's MsgReadIndex with that follower in From. The receiver
 		// would reject it as forged, so it is dropped here, and the follower retries.
 		if p := peers[m.GetTo()]; p != nil && (m.GetFrom() == t.selfID || isRelayed(m)) {
@@ -86,14 +87,21 @@ func (t *Transport) restartPeer(id uint64) *peer {
 // connections, and connects to new peers in the background. An entry for this node is ignored.
 // Call it whenever a configuration change or a snapshot has changed the members, learners included.
 // SetPeers copies the slice.
+//
+// Only peers can forward proposals to this node. A node that was a peer and is left out can send nothing
+// until it is named again, unless it proves to be a leader whose log this node still lacks.
 func (t *Transport) SetPeers(peers []Peer) {
 	clusterID := t.handler.Identity().ClusterID
 
 	t.peersMu.Lock()
 	defer t.peersMu.Unlock()
+	for _, previous := range t.members {
+		t.dropped[previous.ID] = previous.ClusterID
+	}
 	t.members = slices.Clone(peers)
-	for i := range t.members {
-		t.members[i].ClusterID = cmp.Or(t.members[i].ClusterID, clusterID)
+	for i, p := range peers {
+		t.members[i].ClusterID = cmp.Or(p.ClusterID, clusterID)
+		delete(t.dropped, p.ID)
 	}
 	t.discovered = slices.DeleteFunc(t.discovered, func(d Peer) bool {
 		supersedes := func(p Peer) bool { return p.ID == d.ID || p.Address == d.Address }
@@ -114,21 +122,12 @@ func (t *Transport) member(id uint64) Peer {
 	return Peer{}
 }
 
-// addDiscovered adds a non-member that has connected to this node as a peer, so that Raft can
-// respond to it.
-func (t *Transport) addDiscovered(caller Peer) {
-	t.peersMu.Lock()
-	defer t.peersMu.Unlock()
-	if caller.Address == "" || containsID(t.members, caller.ID) || slices.Contains(t.discovered, caller) {
-		return
-	}
-	t.discovered = slices.DeleteFunc(t.discovered, func(d Peer) bool { return d.ID == caller.ID })
-	t.discovered = append(t.discovered, caller)
-	t.reconcilePeersLocked()
-}
-
 func containsID(peers []Peer, id uint64) bool {
 	return slices.ContainsFunc(peers, func(p Peer) bool { return p.ID == id })
+}
+
+func withoutID(peers []Peer, id uint64) []Peer {
+	return slices.DeleteFunc(peers, func(p Peer) bool { return p.ID == id })
 }
 
 // reconcilePeersLocked starts and stops peers to match t.members and t.discovered. The caller must
@@ -148,8 +147,9 @@ func (t *Transport) reconcilePeersLocked() {
 		}
 		p.cancel()
 		if !containsID(wanted, id) {
-			t.handshakes.forget(id)
+			t.handshakes.forget(id) // which fails the next frame of each of its streams
 			t.reassembler.forget(id)
+			t.inbound.cancel(id, deniedf("node %d is no longer a peer of node %d", id, t.selfID))
 		}
 	}
 	for _, info := range wanted {

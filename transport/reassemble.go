@@ -11,12 +11,22 @@ import (
 	"raftlab/internal/metric"
 )
 
-// maxReassembledSize is the size of the largest encoded entry that a node reassembles.
-const maxReassembledSize = 256 << 20
+const (
+	// maxEntryData is the size of the largest data of an entry that is cut into fragments.
+	maxEntryData = 256 << 20
+	// maxEntryOverhead bounds the rest of an encoded entry: four tags, the type, the term, the index and a length.
+	maxEntryOverhead = 4 + 1 + 10 + 10 + 5
+	// maxReassembledSize is the size of the largest encoded entry that a node reassembles.
+	maxReassembledSize = maxEntryData + maxEntryOverhead
+	// maxReassemblyMemory bounds the partial entries of all senders together, in bytes.
+	maxReassemblyMemory = 1 << 30
+)
 
 // reassembler joins the fragments of entries. Each peer sends the fragments of one entry at a time,
 // in order. A reassembler has no clock and no goroutine, and is safe for concurrent use.
 type reassembler struct {
+	maxMemory int
+
 	mu        sync.Mutex
 	peers     map[uint64]*partialEntry
 	durations *metric.Histogram // from the first fragment to the last
@@ -26,12 +36,16 @@ type reassembler struct {
 type partialEntry struct {
 	epoch  uint64
 	header *pb.Message // nil between entries
-	data   []byte      // the bytes so far; the capacity is the size of the whole entry
-	start  time.Time
+	data   assembly
+	memory int // bounds the bytes that data occupies
+
+	start, lastProgress time.Time
 }
 
 func newReassembler() *reassembler {
-	return &reassembler{peers: make(map[uint64]*partialEntry), durations: new(metric.Histogram)}
+	return &reassembler{
+		maxMemory: maxReassemblyMemory, peers: make(map[uint64]*partialEntry), durations: new(metric.Histogram),
+	}
 }
 
 // addFragment copies the fragment in f, whose decoded header (or nil) the caller passes along.
@@ -73,15 +87,19 @@ func (r *reassembler) addLocked(
 			return nil, err
 		}
 	}
-	if err := partial.write(&f.Fragment); err != nil {
+	if err := partial.check(&f.Fragment); err != nil {
 		return nil, err
 	}
-	if len(partial.data) < cap(partial.data) {
+	partial.memory = min(partial.data.size, maxPreallocation*(partial.data.received+f.Fragment.dataLen()+1))
+	partial.lastProgress = now
+	r.makeRoom(partial)
+	partial.data.write(f.Fragment.Data...)
+	if partial.data.received < partial.data.size {
 		return nil, nil //nolint:nilnil // more fragments follow
 	}
 
 	storage := new(entryStorage)
-	if err := decodeEntry(partial.data, storage); err != nil {
+	if err := decodeEntry(partial.data.bytes(), storage); err != nil {
 		return nil, invalidf("reassembled entry: %v", err)
 	}
 	m := partial.header
@@ -89,6 +107,26 @@ func (r *reassembler) addLocked(
 	partial.discard()
 	r.durations.Record(int64(now.Sub(partial.start)))
 	return m, nil
+}
+
+// makeRoom discards the entries of other senders, the longest idle first, until all fit into maxMemory. Rejecting
+// the growing one instead would let senders that hang lock out the leader. The next fragment of a discarded entry
+// fails its stream.
+func (r *reassembler) makeRoom(growing *partialEntry) {
+	for {
+		var memory int
+		var idlest *partialEntry
+		for _, p := range r.peers {
+			memory += p.memory
+			if p != growing && p.memory > 0 && (idlest == nil || p.lastProgress.Before(idlest.lastProgress)) {
+				idlest = p
+			}
+		}
+		if memory <= r.maxMemory || idlest == nil {
+			return
+		}
+		idlest.discard()
+	}
 }
 
 // endEpoch discards a peer's partial entry if it belongs to the given epoch, whose stream has
@@ -120,28 +158,25 @@ func (p *partialEntry) begin(header *pb.Message, total uint64, now time.Time) er
 			"fragmented entry of %d bytes exceeds the limit of %d", total, maxReassembledSize)
 	}
 	p.header = header
-	p.data = make([]byte, 0, total)
+	p.data = assembly{size: int(total)}
 	p.start = now
 	return nil
 }
 
-// write appends the next fragment.
-func (p *partialEntry) write(f *fragment) error {
-	received := len(p.data)
-	total := cap(p.data)
+// check returns an error unless f is the next fragment.
+func (p *partialEntry) check(f *fragment) error {
+	received, total := p.data.received, p.data.size
 	if f.Offset != uint64(received) || f.Total != uint64(total) {
 		return invalidf("fragment has offset %d of %d, expected offset %d of %d", f.Offset, f.Total, received, total)
 	}
 	if size := f.dataLen(); size == 0 || size > total-received {
 		return invalidf("fragment has %d bytes, expected 1 to %d", size, total-received)
 	}
-	for _, data := range f.Data {
-		p.data = append(p.data, data...)
-	}
 	return nil
 }
 
 func (p *partialEntry) discard() {
 	p.header = nil
-	p.data = nil
+	p.data = assembly{}
+	p.memory = 0
 }

@@ -20,7 +20,7 @@ func (r *reassembler) pending() (entries, bytes int) {
 		if a.header != nil {
 			entries++
 		}
-		bytes += cap(a.data)
+		bytes += a.data.size
 	}
 	return entries, bytes
 }
@@ -325,4 +325,34 @@ func FuzzFragment(f *testing.F) {
 			}
 		}
 	})
+}
+
+// Senders that hang neither exceed the bound nor keep out one that makes progress.
+func TestReassemblerDiscardsTheIdlestEntry(t *testing.T) {
+	r := newReassembler()
+	frames := fragmentedEntry(t)
+	size := int(frames[0].Fragment.Total)
+	r.maxMemory = 3 * size
+	now := time.Unix(0, 0)
+	add := func(from uint64, frames []frame) (m *pb.Message, err error) {
+		for _, f := range frames {
+			f.From, now = from, now.Add(time.Second)
+			m, err = r.addFrame(&f, now)
+		}
+		return m, err
+	}
+	last := len(frames) - 1
+	for from := range uint64(16) {
+		_, err := add(10+from, frames[:last])
+		require.NoError(t, err)
+	}
+	r.requirePending(t, 3, 3*size)
+
+	m, err := add(1, frames)
+	require.NoError(t, err)
+	assert.NotNil(t, m)
+	_, err = add(23, frames[last:])
+	assert.Equal(t, codes.InvalidArgument, status.Code(err), "the idlest sender")
+	m, _ = add(25, frames[last:])
+	assert.NotNil(t, m, "the latest sender")
 }

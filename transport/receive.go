@@ -13,7 +13,6 @@ import (
 
 	"raftlab/internal/recorder"
 	transportv1 "raftlab/proto/raftlab/transport/v1"
-	"raftlab/transport/auth"
 )
 
 // sendHandler serves the Send RPC. It replaces the generated handler, so that the node's codec
@@ -151,6 +150,9 @@ func (t *Transport) receiveStream(stream grpc.ServerStream) error {
 			return deniedf("frame from node %d, epoch %d, arrived on the stream of node %d, epoch %d",
 				f.From, f.Epoch, from, epoch)
 		}
+		if t.handshakes.clusterID(from, epoch) == 0 {
+			return deniedf("the handshake of node %d, epoch %d, is no longer valid", from, epoch)
+		}
 
 		if err := t.deliver(clusterID, f, receivedAt); err != nil {
 			return t.reject(f.From, err)
@@ -159,18 +161,6 @@ func (t *Transport) receiveStream(stream grpc.ServerStream) error {
 			return err
 		}
 	}
-}
-
-// authenticate returns an error if TLS is enabled and the caller's certificate is not valid for the
-// node ID that the caller claims.
-func (t *Transport) authenticate(ctx context.Context, from uint64) error {
-	if t.cfg.Certificate == nil {
-		return nil
-	}
-	if caller := auth.IdentityFromContext(ctx); !caller.CanActAs(from) {
-		return t.reject(from, deniedf("%s cannot act as node %d", caller, from))
-	}
-	return nil
 }
 
 // checkEnvelope verifies that a frame is addressed to this node, and that its sender is authentic
@@ -216,7 +206,12 @@ func (t *Transport) deliver(clusterID uint64, f *frame, now time.Time) error {
 	if err := validateMessage(m, t.selfID, f.From); err != nil {
 		return err
 	}
-	if err := t.handler.Step(clusterID, m); err != nil {
+	if t.isForeignRequest(m, f.From) {
+		// An error would close the stream, which may be that of a leader.
+		_ = t.reject(f.From, deniedf("%s involves a node that SetPeers has not named", m.GetType()))
+		return nil
+	}
+	if err := t.handler.Step(t.ctx, clusterID, m); err != nil {
 		return err
 	}
 	if p := (*t.peers.Load())[f.From]; p != nil {

@@ -2,7 +2,6 @@ package transport
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	"google.golang.org/grpc"
@@ -26,17 +25,20 @@ const (
 
 // ServerOptions returns all options that the server of the peer port needs: its receive limit,
 // keepalive policy, flow-control windows, buffers, codec, decompressor and, with
-// [Config.Certificate], credentials that admit only nodes. The caller owns the slice.
+// [Config.TLS] or [Config.Certificate], credentials that require a client certificate. The caller owns the slice.
 //
 // The server may have other services with protobuf messages, to which these options then apply too.
 // Don't add a lower receive limit or a stricter keepalive policy.
 func (t *Transport) ServerOptions() []grpc.ServerOption {
-	options := append(t.cfg.Certificate.ServerOptions(false, requireNode),
+	options := []grpc.ServerOption{
 		grpc.MaxRecvMsgSize(t.cfg.MaxMessageSize),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: minPingInterval, PermitWithoutStream: true}),
 		grpc.ForceServerCodecV2(t.codec), // whichever codec the peer names
 		experimental.BufferPool(t.codec.pool()),
-	)
+	}
+	if t.tls != nil {
+		options = append(options, grpc.Creds(auth.ServerCredentials(t.tls.server, t.log)))
+	}
 	if t.cfg.sendsPings() {
 		options = append(options, grpc.KeepaliveParams(keepalive.ServerParameters{Time: serverKeepaliveTime}))
 	}
@@ -51,14 +53,6 @@ func (t *Transport) ServerOptions() []grpc.ServerOption {
 		options = append(options, grpc.RPCDecompressor(decompressor)) //nolint:staticcheck // see compressionOption
 	}
 	return options
-}
-
-// requireNode restricts the peer port to callers with a node certificate.
-func requireNode(caller auth.Identity) error {
-	if caller.NodeID == 0 {
-		return fmt.Errorf("%s is not a node: only nodes may connect to the peer port", caller)
-	}
-	return nil
 }
 
 // Register adds the RaftTransport service to the peer port's server, which must have been created

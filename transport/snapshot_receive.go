@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"math"
 	"time"
 
 	pb "go.etcd.io/raft/v3/raftpb"
@@ -39,6 +40,7 @@ type snapshotReceiver struct {
 	record   snapshotRecorder // valid once the offer has been checked
 
 	acksChunks bool // whether the sender waits for an acknowledgment of each chunk
+	size       int  // of the snapshot according to the offer, in bytes, or 0
 }
 
 // next returns the next frame, which is valid until the next call. The error is io.EOF if the sender
@@ -95,6 +97,7 @@ func (t *Transport) receiveSnapshot(
 	offer := first.fields.GetOffer()
 	from = offer.GetFrom()
 	r.acksChunks = offer.GetWantsChunkAcks()
+	r.size = int(min(offer.GetSize(), math.MaxInt))
 	clusterID, m, err := t.checkOffer(ctx, offer)
 	if err != nil {
 		return from, err
@@ -102,10 +105,11 @@ func (t *Transport) receiveSnapshot(
 	r.record = t.newSnapshotRecorder(offer)
 	r.record.received()
 
-	if err := t.inbound.register(ctx, cancel, from, offer.GetEpoch()); err != nil {
+	stream := &activeStream{from: from, term: m.GetTerm(), epoch: offer.GetEpoch(), cancel: cancel}
+	if err := t.inbound.register(ctx, stream); err != nil {
 		return from, err
 	}
-	defer t.inbound.unregister(from)
+	defer t.inbound.unregister()
 	return from, t.receiveAndCommit(clusterID, m, r)
 }
 
@@ -135,7 +139,7 @@ func (t *Transport) checkOffer(
 }
 
 // resumeOrAccept returns the suspended snapshot if m describes it, and otherwise starts a new one.
-func (t *Transport) resumeOrAccept(clusterID uint64, m *pb.Message) (*inboundSnapshot, error) {
+func (t *Transport) resumeOrAccept(clusterID uint64, m *pb.Message, size int) (*inboundSnapshot, error) {
 	meta := m.GetSnapshot().GetMetadata()
 	id := snapshotID{index: meta.GetIndex(), term: meta.GetTerm()}
 	now := time.Now()
@@ -147,13 +151,16 @@ func (t *Transport) resumeOrAccept(clusterID uint64, m *pb.Message) (*inboundSna
 	if err != nil {
 		return nil, snapshotError("accept", err)
 	}
+	if buffer, ok := w.(*snapshotBuffer); ok {
+		buffer.ctx, buffer.data.size = t.ctx, size
+	}
 	return &inboundSnapshot{owner: &t.inbound, id: id, writer: w, lastProgress: now}, nil
 }
 
 // receiveAndCommit receives the chunks of a snapshot and commits it. If the stream breaks, it
 // suspends the partial snapshot for a later transfer. After any other error it discards it.
 func (t *Transport) receiveAndCommit(clusterID uint64, m *pb.Message, r *snapshotReceiver) error {
-	snapshot, err := t.resumeOrAccept(clusterID, m)
+	snapshot, err := t.resumeOrAccept(clusterID, m, r.size)
 	if err != nil {
 		return err
 	}

@@ -9,18 +9,19 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// inboundSnapshots tracks incoming snapshots. It allows one active stream per sender, and keeps at
+// inboundSnapshots tracks incoming snapshots. It allows one active stream, and keeps at
 // most one interrupted snapshot for resumption.
 type inboundSnapshots struct {
 	mu           sync.Mutex
 	resumeWindow time.Duration
-	active       map[uint64]*activeStream // by sender
-	suspended    *inboundSnapshot         // nil if there is none
+	active       *activeStream    // nil if there is none
+	suspended    *inboundSnapshot // nil if there is none
 }
 
 // activeStream is a Snapshot RPC in flight.
 type activeStream struct {
-	epoch  uint64
+	from, term, epoch uint64
+
 	cancel context.CancelCauseFunc
 	done   chan struct{} // closed by unregister
 }
@@ -39,23 +40,32 @@ type inboundSnapshot struct {
 	lastProgress time.Time
 }
 
-var errSuperseded = status.Error(codes.Aborted, "the sender started a newer snapshot transfer")
+var errSuperseded = status.Error(codes.Aborted, "a newer snapshot transfer has started")
 
-// register makes a stream the active one for its sender. A sender that opens a new stream has
-// abandoned its previous one, although the receiving side may not have noticed yet. register
-// cancels that stream and waits for it to finish, so that the new stream can resume its snapshot.
-func (s *inboundSnapshots) register(ctx context.Context, cancel context.CancelCauseFunc, from, epoch uint64) error {
+// supersedes reports whether the previous stream is obsolete, although the receiving side may not have noticed
+// yet: either its sender has opened this one, or another node leads a later term.
+func (a *activeStream) supersedes(previous *activeStream) bool {
+	if a.from == previous.from {
+		return a.epoch > previous.epoch
+	}
+	return a.term > previous.term
+}
+
+// register makes a stream the active one. If it supersedes another, register cancels that and waits for it to
+// finish, so that the new stream can resume its snapshot.
+func (s *inboundSnapshots) register(ctx context.Context, stream *activeStream) error {
+	stream.done = make(chan struct{})
 	for {
 		s.mu.Lock()
-		previous := s.active[from]
+		previous := s.active
 		if previous == nil {
-			s.active[from] = &activeStream{epoch: epoch, cancel: cancel, done: make(chan struct{})}
+			s.active = stream
 			s.mu.Unlock()
 			return nil
 		}
 		s.mu.Unlock()
 
-		if previous.epoch >= epoch {
+		if !stream.supersedes(previous) {
 			return status.Error(codes.ResourceExhausted, "already receiving a snapshot on a newer connection")
 		}
 		previous.cancel(errSuperseded)
@@ -67,12 +77,21 @@ func (s *inboundSnapshots) register(ctx context.Context, cancel context.CancelCa
 	}
 }
 
-// unregister removes a sender's active stream.
-func (s *inboundSnapshots) unregister(from uint64) {
+// unregister removes the active stream.
+func (s *inboundSnapshots) unregister() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	close(s.active[from].done)
-	delete(s.active, from)
+	close(s.active.done)
+	s.active = nil
+}
+
+// cancel ends the active stream if it is from the given node.
+func (s *inboundSnapshots) cancel(from uint64, cause error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.active != nil && s.active.from == from {
+		s.active.cancel(cause)
+	}
 }
 
 // resume returns the suspended snapshot if it has the given ID and is still resumable. Otherwise it
@@ -94,12 +113,11 @@ func (s *inboundSnapshots) resume(id snapshotID, now time.Time) *inboundSnapshot
 }
 
 // suspend keeps an interrupted snapshot in place of the previously suspended one. It discards the
-// snapshot instead if it is empty or not resumable, or if another snapshot is being received.
+// snapshot instead if it is empty or not resumable.
 func (s *inboundSnapshots) suspend(snapshot *inboundSnapshot, now time.Time) {
 	s.mu.Lock()
 	discard := snapshot
-	isOnlyStream := len(s.active) <= 1 // the interrupted stream is still registered
-	if snapshot.offset > 0 && snapshot.isResumable(now) && isOnlyStream {
+	if snapshot.offset > 0 && snapshot.isResumable(now) {
 		discard = s.suspended
 		s.suspended = snapshot
 		time.AfterFunc(s.resumeWindow, func() { s.expire(time.Now()) })

@@ -193,7 +193,7 @@ func TestSnapshotResumesFromAnotherSender(t *testing.T) {
 			a.transport.Send([]*pb.Message{defaultSnapshotMessage()})
 			a.waitFor(t, "report", func() bool { return len(a.snapshotReports) == 1 })
 			// The receiver notices the broken connection by itself.
-			b.waitFor(t, "the end of the stream", func() bool { return len(b.transport.activeSnapshots()) == 0 })
+			b.waitFor(t, "the end of the stream", func() bool { return !b.transport.isReceivingSnapshot() })
 			sendUntilAccepted(t, other, func() *pb.Message {
 				m := snapshotMessage(test.change)
 				m.From = new(uint64(3))
@@ -299,7 +299,7 @@ func TestCorruptSnapshotIsDiscarded(t *testing.T) {
 // needed.
 func TestSnapshotResumeWindow(t *testing.T) {
 	n := newFakeNode(2)
-	all := inboundSnapshots{resumeWindow: time.Minute, active: make(map[uint64]*activeStream)}
+	all := inboundSnapshots{resumeWindow: time.Minute}
 	id := snapshotID{index: 9, term: 2}
 	now := time.Unix(1700000000, 0)
 	begin := func(bytes string) *inboundSnapshot {
@@ -534,36 +534,32 @@ func testSnapshotSenderTimeout(t *testing.T, peerTransport string) {
 	assert.Equal(t, "snapshot: no progress for 50ms", a.peerStats().Problem)
 }
 
-// newInterruptedSnapshot returns a partial snapshot whose owner has the given number of active
-// streams.
-func newInterruptedSnapshot(
-	t *testing.T, streams int,
-) (all *inboundSnapshots, partial *inboundSnapshot, node *fakeNode) {
+// newInterruptedSnapshot returns a partial snapshot and its owner.
+func newInterruptedSnapshot(t *testing.T) (all *inboundSnapshots, partial *inboundSnapshot, node *fakeNode) {
 	t.Helper()
-	all = &inboundSnapshots{resumeWindow: time.Minute, active: map[uint64]*activeStream{}}
+	all = &inboundSnapshots{resumeWindow: time.Minute}
 	node = newFakeNode(2)
-	for from := range streams {
-		all.active[uint64(from+1)] = &activeStream{}
-	}
 	w, err := node.AcceptSnapshot(77, nil)
 	require.NoError(t, err)
 	return all, &inboundSnapshot{owner: all, writer: w, offset: 1, lastProgress: time.Now()}, node
 }
 
-// An interrupted snapshot is kept only if no other snapshot is being received. Its own stream still
-// counts as active.
-func TestSuspendDuringAnotherTransfer(t *testing.T) {
-	for streams := range 3 {
-		all, partial, node := newInterruptedSnapshot(t, streams)
-		all.suspend(partial, partial.lastProgress)
-		assert.Equal(t, streams > 1, node.aborts == 1, "discarded with %d active streams", streams)
+// A node receives one snapshot at a time, which is that of the latest leader.
+func TestSnapshotOfAnotherSender(t *testing.T) {
+	for term, isAccepted := range map[uint64]bool{2: false, 3: false, 4: true} {
+		all := new(inboundSnapshots)
+		first := &activeStream{from: 1, term: 3, cancel: func(error) { all.unregister() }}
+		require.NoError(t, all.register(t.Context(), first))
+		err := all.register(t.Context(), &activeStream{from: 3, term: term, epoch: 9})
+		assert.Equal(t, isAccepted, err == nil, "term %d: %v", term, err)
+		assert.Equal(t, isAccepted, all.active != first)
 	}
 }
 
 // A node closes its transport before its port, so a transfer can break during Close.
 func TestSuspendRacesWithClose(t *testing.T) {
 	for range 100 {
-		all, partial, node := newInterruptedSnapshot(t, 0)
+		all, partial, node := newInterruptedSnapshot(t)
 		var wg sync.WaitGroup
 		wg.Go(func() { all.suspend(partial, partial.lastProgress) })
 		runtime.Gosched()

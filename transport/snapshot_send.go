@@ -231,6 +231,7 @@ func (s *snapshotSender) send(ctx context.Context, m *pb.Message) (int64, error)
 			To:             s.ID,
 			Epoch:          epoch,
 			Message:        encoded,
+			Size:           uint64(len(m.GetSnapshot().GetData())),
 			WantsChunkAcks: s.cfg.PeerTransport == PeerTransportUnary,
 		},
 	}

@@ -3,6 +3,7 @@ package transport
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"errors"
 	"runtime"
 	"slices"
@@ -224,16 +225,36 @@ func testHostileSnapshots(t *testing.T, codec string) {
 	}
 	assert.Zero(t, b.commits)
 	assert.EqualValues(t, 4, b.aborts)
-	testutil.Eventually(t, "no snapshot is active", func() bool { return len(b.transport.activeSnapshots()) == 0 })
+	testutil.Eventually(t, "no snapshot is active", func() bool { return !b.transport.isReceivingSnapshot() })
 }
 
-func (t *Transport) activeSnapshots() (ids []uint64) {
+func (t *Transport) isReceivingSnapshot() bool {
 	t.inbound.mu.Lock()
 	defer t.inbound.mu.Unlock()
-	for id := range t.inbound.active {
-		ids = append(ids, id)
-	}
-	return ids
+	return t.inbound.active != nil
+}
+
+// Without the size, the receiver would need twice the memory.
+func TestSnapshotInMemoryIsAllocatedOnce(t *testing.T) {
+	testutil.InVirtualTime(t, func(t *testing.T) {
+		a, b := startPairInMemory(t, Config{ChunkSize: 4 << 10})
+		arrived := make(chan *pb.Message, 1)
+		receiver := NodeHandler{ID: 2, ClusterID: 77, Node: steppingNode{step: func(_ context.Context, m *pb.Message) error {
+			arrived <- m
+			return nil
+		}}}
+		startInPlaceOf(t, b, receiver)
+		a.transport.SetPeers([]Peer{{ID: 2, Address: b.address}})
+		time.Sleep(2 * maxBackoff)
+
+		m := defaultSnapshotMessage()
+		a.snapshot = randomBytes(100_001, 1)
+		m.Snapshot.Data = a.snapshot
+		a.transport.Send([]*pb.Message{m})
+		data := (<-arrived).GetSnapshot().GetData()
+		assert.True(t, bytes.Equal(a.snapshot, data), "the bytes differ")
+		assert.Equal(t, len(a.snapshot), cap(data))
+	})
 }
 
 // Every MsgSnap is reported, because Raft waits for the report. This includes a MsgSnap for a peer

@@ -9,31 +9,12 @@ import (
 
 // MaxEntrySize returns the size of the largest encoded raftpb.Entry that the given
 // [Config.Chunking] can send in frames of at most maxFrameSize bytes; see [MaxFrameSize]. If the
-// strategy cuts entries, the result is always 256 MiB, the most that a receiver reassembles.
+// strategy cuts entries, the result is always 256 MiB.
 func MaxEntrySize(chunking string, maxFrameSize int) uint64 {
 	if LookupChunking(chunking).CutsEntries {
-		return maxReassembledSize
+		return maxEntryData
 	}
 	return uint64(max(0, maxFieldContent(maxFrameSize-appendOverhead)))
-}
-
-// EncodeMessage returns the uncompressed gRPC messages that carry m with the given
-// [Config.Chunking], each at most maxFrameSize bytes long. It lets you inspect the wire format and
-// the overhead of chunking without a connection. The sequence number, epoch, sender and receiver in
-// each frame are zero.
-//
-// maxFrameSize must be at least [MinReceiveLimit]. EncodeMessage returns an error if the strategy
-// cannot make m fit. The result shares no memory with m.
-func EncodeMessage(chunking string, m *pb.Message, maxFrameSize int) ([][]byte, error) {
-	frames, err := split(chunking, nil, m, maxFrameSize)
-	if err != nil {
-		return nil, err
-	}
-	encoded := make([][]byte, len(frames))
-	for i := range frames {
-		encoded[i] = appendFrame(nil, &frames[i])
-	}
-	return encoded, nil
 }
 
 // FittingAppendSize returns a value for Raft's MaxSizePerMsg with which every append of several

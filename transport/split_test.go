@@ -3,7 +3,9 @@ package transport
 import (
 	"fmt"
 	"math"
+	"os"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -209,4 +211,33 @@ func TestHeadersFitMinReceiveLimit(t *testing.T) {
 		assert.NoError(t, err)
 	}
 	assert.Greater(t, MaxEntrySize(ChunkingNone, MinReceiveLimit), uint64(300))
+}
+
+// Empty entries, which new leaders append, have the most framing for the size that Raft counts.
+func TestFittingAppendSizeFitsTheSmallestEntries(t *testing.T) {
+	entry := &pb.Entry{Term: new(uint64(1)), Index: new(uint64(1))}
+	for _, compression := range []string{CompressionNone, CompressionGzip} {
+		for _, limit := range []int{MinReceiveLimit, 1000, 64 << 10} {
+			frameSize := MaxFrameSize(compression, limit)
+			count := FittingAppendSize(frameSize) / entrySize(entry)
+			m := &pb.Message{Type: pb.MsgApp.Enum(), Entries: slices.Repeat([]*pb.Entry{entry}, count)}
+			frames, err := split(ChunkingRaft, nil, m, frameSize)
+			assert.NoError(t, err, "compression=%s", compression)
+			assert.Len(t, frames, 1)
+		}
+	}
+}
+
+// Other bytes need a new ProtocolVersion. They are a frame of whole entries, and the two fragments of another.
+func TestFramesOfThisProtocolVersion(t *testing.T) {
+	frames, err := split(ChunkingFragment, nil, appendMessage(5, 0, 9, MinReceiveLimit), MinReceiveLimit)
+	require.NoError(t, err)
+	fillEnvelopes(frames)
+	var got strings.Builder
+	for i := range frames {
+		fmt.Fprintf(&got, "%x\n", appendFrame(nil, &frames[i]))
+	}
+	want, err := os.ReadFile(fmt.Sprintf("testdata/frames-%d.txt", ProtocolVersion))
+	require.NoError(t, err)
+	assert.Equal(t, string(want), got.String())
 }

@@ -24,13 +24,14 @@ type Transport struct {
 	claim       clusterClaim
 	foreignCall atomic.Pointer[foreignCall] // the latest one, or nil
 
-	// peersMu guards the next two fields and serializes updates of peers.
+	// peersMu guards the next three fields and serializes updates of peers.
 	peersMu sync.Mutex
 	members []Peer // as passed to SetPeers
 	// discovered holds the nodes that have connected to this one but are not in members. A joining
 	// node knows its leader only from the handshake until it has replayed enough of the log, and it
 	// must be able to respond in the meantime.
 	discovered []Peer
+	dropped    map[uint64]uint64 // the cluster of each node that has left members; see admission.go
 
 	// peers is copied on write, so that Send needs no lock.
 	peers atomic.Pointer[map[uint64]*peer]
@@ -58,10 +59,8 @@ func New(cfg Config, h Handler) *Transport {
 		localNode:   newLocalNode(cfg, h),
 		logLimiter:  rate.Sometimes{Interval: 10 * time.Second},
 		reassembler: newReassembler(),
-		inbound: inboundSnapshots{
-			resumeWindow: cfg.SnapshotResumeWindow,
-			active:       make(map[uint64]*activeStream),
-		},
+		dropped:     make(map[uint64]uint64),
+		inbound:     inboundSnapshots{resumeWindow: cfg.SnapshotResumeWindow},
 	}
 	instrument.Of(t).Reassembly = t.reassembler.durations
 	instrument.Of(t).Peer = t.peerHistograms
@@ -73,9 +72,24 @@ func New(cfg Config, h Handler) *Transport {
 // Config returns the transport's configuration, with its defaults.
 func (t *Transport) Config() Config { return t.cfg }
 
-// Close stops sending and receiving, discards queued messages and partial snapshots, and waits for
-// the transport's goroutines to exit. Call it before stopping the gRPC server gracefully, because
-// the server waits for the transport's RPCs. It may be called more than once.
+// MaxProposalSize returns the most bytes that the data of an entry may have. That is 256 MiB, unless
+// [Config.Chunking] names a strategy that can't cut entries; it then follows the peers' receive limits.
+//
+// Reject a larger proposal before you pass it to Raft. Once it is in the leader's log, no follower can receive it
+// or any entry behind it.
+func (t *Transport) MaxProposalSize() int {
+	if t.chunking.CutsEntries {
+		return maxEntryData
+	}
+	t.maxEntryMu.Lock()
+	defer t.maxEntryMu.Unlock()
+	return max(0, int(t.maxEntrySize)-maxEntryOverhead)
+}
+
+// Close stops sending and receiving, cancels the contexts of the calls to Step that are in progress, discards
+// queued messages and partial snapshots, and waits for the transport's goroutines to exit. Call it before
+// stopping the gRPC server gracefully, because the server waits for the transport's RPCs. It may be called more
+// than once.
 func (t *Transport) Close() {
 	t.peersMu.Lock()
 	t.mu.Lock()

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"context"
 	"fmt"
 	"testing"
 	"time"
@@ -236,4 +237,35 @@ func TestIdleLaneReconnectsToRestartedPeer(t *testing.T) {
 			b.waitFor(t, "the first messages after the restart", func() bool { return b.steps == 2 })
 		})
 	})
+}
+
+// A service that drives a RawNode passes each message to its loop, which has ended here.
+func TestCloseCancelsStep(t *testing.T) {
+	for _, m := range []*pb.Message{appendMessage(5, 10), defaultSnapshotMessage()} {
+		testutil.InVirtualTime(t, func(t *testing.T) {
+			a, b := startPairInMemory(t, Config{})
+			waiting := make(chan struct{})
+			node := steppingNode{step: func(ctx context.Context, _ *pb.Message) error {
+				close(waiting)
+				<-ctx.Done()
+				return ctx.Err()
+			}}
+			receiver := startInPlaceOf(t, b, NodeHandler{ID: 2, ClusterID: 77, Node: node})
+			a.transport.SetPeers([]Peer{{ID: 2, Address: b.address}})
+			time.Sleep(2 * maxBackoff)
+			a.transport.Send([]*pb.Message{m})
+			<-waiting
+
+			closed := make(chan struct{})
+			go func() {
+				receiver.Close()
+				close(closed)
+			}()
+			select {
+			case <-closed:
+			case <-time.After(time.Minute):
+				t.Fatalf("Close waits for the Step of a %v", m.GetType())
+			}
+		})
+	}
 }

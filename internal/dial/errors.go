@@ -76,6 +76,10 @@ var tlsErrors = []struct{ substring, explanation string }{
 		explanation: "the node rejected this client's certificate; see the node's log for the reason",
 	},
 	{
+		substring:   "remote error: tls: unknown certificate authority",
+		explanation: "the node does not trust the CA of this client's certificate",
+	},
+	{
 		substring:   "error reading server preface: ",
 		explanation: "the node closed the connection immediately; it may require TLS",
 	},

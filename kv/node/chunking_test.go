@@ -12,9 +12,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	pb "go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/protobuf/proto"
 
 	"raftlab/internal/testutil"
 	"raftlab/kv/client"
@@ -156,20 +154,6 @@ func TestFittingAppendSizeAvoidsTheStall(t *testing.T) {
 				flows:    []flow{{op: putOp(valueSize), clients: 128}},
 				duration: time.Millisecond,
 			}.run(t)
-		}
-	}
-}
-
-// Empty entries, which new leaders append, have the most framing for the size that Raft counts.
-func TestDerivedAppendSizeFitsTheSmallestEntries(t *testing.T) {
-	entry := &pb.Entry{Term: new(uint64(1)), Index: new(uint64(1))}
-	for _, compression := range []string{transport.CompressionNone, transport.CompressionGzip} {
-		for _, limit := range []int{transport.MinReceiveLimit, 1000, 64 << 10} {
-			cfg := Config{Chunking: transport.ChunkingRaft, Compression: compression, MaxMessageSize: setting.Size(limit)}
-			count := int(cfg.Effective().AppendSize) / proto.Size(entry)
-			m := &pb.Message{Type: pb.MsgApp.Enum(), Entries: slices.Repeat([]*pb.Entry{entry}, count)}
-			_, err := transport.EncodeMessage(cfg.Chunking, m, transport.MaxFrameSize(compression, limit))
-			assert.NoError(t, err, "compression=%s", compression)
 		}
 	}
 }

@@ -260,6 +260,6 @@ func TestDefaultsAreThoseOfTheTransport(t *testing.T) {
 
 // The transport carries forwarded proposals, but they would bypass raftkv's admission control.
 func TestProposalsFromPeersAreRejected(t *testing.T) {
-	err := peerHandler{}.Step(1, &raftpb.Message{Type: raftpb.MsgProp.Enum(), Entries: []*raftpb.Entry{{}}})
+	err := peerHandler{}.Step(t.Context(), 1, &raftpb.Message{Type: raftpb.MsgProp.Enum(), Entries: []*raftpb.Entry{{}}})
 	assert.ErrorContains(t, err, "proposal forwarding is disabled")
 }

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"slices"
@@ -42,7 +43,7 @@ func (h peerHandler) Identity() transport.Identity {
 }
 
 // Step implements transport.Handler.
-func (h peerHandler) Step(clusterID uint64, m *raftpb.Message) error {
+func (h peerHandler) Step(_ context.Context, clusterID uint64, m *raftpb.Message) error {
 	if m.GetType() == raftpb.MsgProp { // it would bypass admission control
 		return status.Error(codes.PermissionDenied, "MsgProp arrived from the network, but proposal forwarding is disabled")
 	}

@@ -25,7 +25,7 @@ import (
 // The messages that nodes exchange and the entries that they replicate must not change without a
 // new protocol version. Otherwise nodes of two builds could form a cluster, and an entry from one
 // would crash the other at every start. The exception is a field that older builds can safely ignore,
-// which is added to the file by hand.
+// which is added to the file by hand. TestFramesOfThisProtocolVersion in package transport has the frames.
 func TestProtocol(t *testing.T) {
 	const file = "testdata/protocol.txt"
 	var now strings.Builder
@@ -42,8 +42,8 @@ func TestProtocol(t *testing.T) {
 	key := []byte("key")
 	value := []byte("value")
 	store := kv.NewStore()
-	var entries []*raftpb.Entry
-	for i, c := range []kv.Command{
+	var index uint64
+	for _, c := range []kv.Command{
 		{Kind: kv.KindOpenSession, SessionTTL: 1e9},
 		{Kind: kv.KindPut, Key: key, Value: value, SessionID: 1, SessionSequence: 1},
 		{
@@ -68,24 +68,17 @@ func TestProtocol(t *testing.T) {
 		{Kind: kv.KindCloseSession, SessionID: 2},
 	} {
 		data := kv.AppendCommand(kv.AppendHeader(nil, 5), &c)
-		index := uint64(i + 1)
-		entries = append(entries, &raftpb.Entry{Term: new(uint64(1)), Index: &index, Data: data})
+		index++
+		fmt.Fprintf(&now, "entry %x\n", data)
 		_, err := store.Apply(index, 1, data, nil)
 		require.NoError(t, err)
-	}
-	frames, err := transport.EncodeMessage(transport.ChunkingFragment, &raftpb.Message{
-		Type: raftpb.MsgApp.Enum(), From: new(uint64(1)), To: new(uint64(2)), Term: new(uint64(1)), Entries: entries,
-	}, transport.MinReceiveLimit)
-	require.NoError(t, err)
-	for _, frame := range frames {
-		fmt.Fprintf(&now, "frame %x\n", frame)
 	}
 	var snapshot bytes.Buffer
 	require.NoError(t, kv.WriteSnapshot(&snapshot, store.View()))
 	fmt.Fprintf(&now, "snapshot %x\n", snapshot.Bytes())
 
 	chunk := kv.AppendChunkEntry(nil, 5, kv.Chunk{ID: 1, Size: 100, Data: value})
-	_, err = store.Apply(uint64(len(entries)+1), 1, chunk, nil)
+	_, err := store.Apply(index+1, 1, chunk, nil)
 	require.NoError(t, err)
 	snapshot.Reset()
 	require.NoError(t, kv.WriteSnapshot(&snapshot, store.View()))

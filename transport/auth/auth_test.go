@@ -438,7 +438,7 @@ func TestRejectionOverGRPC(t *testing.T) {
 	both := concatCAs(t, ca, other)
 	var log bytes.Buffer
 	server := load(t, ca.issue(t, Identity{NodeID: 1, Name: "node1"}, day), &log)
-	s := grpc.NewServer(server.ServerOptions(false, nil)...)
+	s := grpc.NewServer(grpc.Creds(server.ServerCredentials(false, nil)))
 	caller := make(chan Identity, 1)
 	s.RegisterService(&grpc.ServiceDesc{ServiceName: "x", Streams: []grpc.StreamDesc{{
 		StreamName: "y", ServerStreams: true,

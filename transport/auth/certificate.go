@@ -25,9 +25,8 @@ const reloadInterval = time.Second
 // A nil *Certificate stands for plaintext. It may be used with Bundle and with the methods that
 // return gRPC options or credentials.
 type Certificate struct {
-	files        Files // zero if loaded from a Bundle
-	log          *slog.Logger
-	handshakeLog *handshakeLog
+	files Files // zero if loaded from a Bundle
+	log   *slog.Logger
 
 	mu          sync.Mutex
 	keys        *keyMaterial
@@ -59,11 +58,10 @@ func Load(f Files, log *slog.Logger) (*Certificate, error) {
 func newCertificate(f Files, keys *keyMaterial, log *slog.Logger) *Certificate {
 	log = cmp.Or(log, slog.New(slog.DiscardHandler))
 	return &Certificate{
-		files:        f,
-		log:          log,
-		handshakeLog: newHandshakeLog(log),
-		keys:         keys,
-		lastReload:   time.Now(),
+		files:      f,
+		log:        log,
+		keys:       keys,
+		lastReload: time.Now(),
 	}
 }
 

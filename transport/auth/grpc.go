@@ -2,6 +2,8 @@ package auth
 
 import (
 	"context"
+	"crypto/tls"
+	"log/slog"
 	"net"
 	"sync/atomic"
 
@@ -13,7 +15,10 @@ import (
 // DialOption returns the gRPC option for connections to the node with the given ID, or to any node
 // if the ID is zero. If c is nil, the connections are plaintext.
 func (c *Certificate) DialOption(nodeID uint64) grpc.DialOption {
-	return grpc.WithTransportCredentials(c.ClientCredentials(nodeID))
+	if c == nil {
+		return grpc.WithTransportCredentials(insecure.NewCredentials())
+	}
+	return grpc.WithTransportCredentials(ClientCredentials(c.ClientTLSConfig(nodeID)))
 }
 
 // AnonymousDialOption is like [Certificate.DialOption], but the connections present no client
@@ -24,18 +29,15 @@ func (c *Certificate) AnonymousDialOption(nodeID uint64) grpc.DialOption {
 	}
 	config := c.ClientTLSConfig(nodeID)
 	config.GetClientCertificate = nil
-	return grpc.WithTransportCredentials(clientCredentials{credentials.NewTLS(config)})
+	return grpc.WithTransportCredentials(ClientCredentials(config))
 }
 
-// ClientCredentials returns the credentials that [Certificate.DialOption] uses.
-func (c *Certificate) ClientCredentials(nodeID uint64) credentials.TransportCredentials {
-	if c == nil {
-		return insecure.NewCredentials()
-	}
-	return clientCredentials{credentials.NewTLS(c.ClientTLSConfig(nodeID))}
+// ClientCredentials returns gRPC's credentials for config, except that a failed connection says why the server
+// has rejected the client's certificate.
+func ClientCredentials(config *tls.Config) credentials.TransportCredentials {
+	return clientCredentials{credentials.NewTLS(config)}
 }
 
-// clientCredentials are TLS credentials that preserve the reason why a server rejects the client.
 type clientCredentials struct {
 	credentials.TransportCredentials
 }
@@ -81,28 +83,21 @@ func (c *alertPreservingConn) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// ServerOptions returns the options that make a gRPC server use [Certificate.ServerCredentials]. If
-// c is nil, it returns no options, and the server is plaintext.
-func (c *Certificate) ServerOptions(allowAnonymous bool, authorize func(Identity) error) []grpc.ServerOption {
-	if c == nil {
-		return nil
-	}
-	return []grpc.ServerOption{grpc.Creds(c.ServerCredentials(allowAnonymous, authorize))}
-}
-
-// ServerCredentials returns the credentials for a gRPC server. They accept the same clients as
-// [Certificate.ServerTLSConfig], and log at most one failed handshake every ten seconds. If c is
-// nil, they are plaintext.
+// ServerCredentials returns the credentials for a gRPC server that accepts the same clients as
+// [Certificate.ServerTLSConfig]. If c is nil, they are plaintext.
 func (c *Certificate) ServerCredentials(
 	allowAnonymous bool, authorize func(Identity) error,
 ) credentials.TransportCredentials {
 	if c == nil {
 		return insecure.NewCredentials()
 	}
-	return serverCredentials{
-		TransportCredentials: credentials.NewTLS(c.ServerTLSConfig(allowAnonymous, authorize)),
-		failures:             c.handshakeLog,
-	}
+	return ServerCredentials(c.ServerTLSConfig(allowAnonymous, authorize), c.log)
+}
+
+// ServerCredentials returns gRPC's credentials for config, which also log at most one failed handshake every ten
+// seconds.
+func ServerCredentials(config *tls.Config, log *slog.Logger) credentials.TransportCredentials {
+	return serverCredentials{TransportCredentials: credentials.NewTLS(config), failures: newHandshakeLog(log)}
 }
 
 // serverCredentials are TLS credentials that log failed handshakes.

@@ -41,7 +41,10 @@ type HelloRequest struct {
 	Epoch uint64 `protobuf:"varint,8,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	// Advertised address of the caller's peer port. A node that doesn't know
 	// the membership yet sends its responses there.
-	FromAddress   string `protobuf:"bytes,9,opt,name=from_address,json=fromAddress,proto3" json:"from_address,omitempty"`
+	FromAddress string `protobuf:"bytes,9,opt,name=from_address,json=fromAddress,proto3" json:"from_address,omitempty"`
+	// The commit index that the caller last sent as a leader, or 0. A receiver whose log
+	// is shorter admits the caller even if it has dropped it from its peers.
+	LeaderCommit  uint64 `protobuf:"varint,10,opt,name=leader_commit,json=leaderCommit,proto3" json:"leader_commit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -137,6 +140,13 @@ func (x *HelloRequest) GetFromAddress() string {
 		return x.FromAddress
 	}
 	return ""
+}
+
+func (x *HelloRequest) GetLeaderCommit() uint64 {
+	if x != nil {
+		return x.LeaderCommit
+	}
+	return 0
 }
 
 type HelloResponse struct {
@@ -629,8 +639,10 @@ type SnapshotOffer struct {
 	Message []byte `protobuf:"bytes,6,opt,name=message,proto3" json:"message,omitempty"`
 	// Asks the receiver to acknowledge every chunk (peer-transport=unary).
 	WantsChunkAcks bool `protobuf:"varint,7,opt,name=wants_chunk_acks,json=wantsChunkAcks,proto3" json:"wants_chunk_acks,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The size of the data in bytes, or 0 if the sender doesn't know it in advance.
+	Size          uint64 `protobuf:"varint,8,opt,name=size,proto3" json:"size,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SnapshotOffer) Reset() {
@@ -696,6 +708,13 @@ func (x *SnapshotOffer) GetWantsChunkAcks() bool {
 		return x.WantsChunkAcks
 	}
 	return false
+}
+
+func (x *SnapshotOffer) GetSize() uint64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
 }
 
 // SnapshotAck acknowledges the offer, the last frame and, if the offer asks
@@ -770,7 +789,7 @@ var File_raftlab_transport_v1_transport_proto protoreflect.FileDescriptor
 
 const file_raftlab_transport_v1_transport_proto_rawDesc = "" +
 	"\n" +
-	"$raftlab/transport/v1/transport.proto\x12\x14raftlab.transport.v1\"\xa8\x02\n" +
+	"$raftlab/transport/v1/transport.proto\x12\x14raftlab.transport.v1\"\xcd\x02\n" +
 	"\fHelloRequest\x12\x1a\n" +
 	"\bprotocol\x18\x01 \x01(\rR\bprotocol\x12\x1d\n" +
 	"\n" +
@@ -781,7 +800,9 @@ const file_raftlab_transport_v1_transport_proto_rawDesc = "" +
 	"\x0eto_incarnation\x18\x06 \x01(\x06R\rtoIncarnation\x12.\n" +
 	"\x13receive_limit_bytes\x18\a \x01(\x04R\x11receiveLimitBytes\x12\x14\n" +
 	"\x05epoch\x18\b \x01(\x04R\x05epoch\x12!\n" +
-	"\ffrom_address\x18\t \x01(\tR\vfromAddress\"\xb0\x01\n" +
+	"\ffrom_address\x18\t \x01(\tR\vfromAddress\x12#\n" +
+	"\rleader_commit\x18\n" +
+	" \x01(\x04R\fleaderCommit\"\xb0\x01\n" +
 	"\rHelloResponse\x12\x1a\n" +
 	"\bprotocol\x18\x01 \x01(\rR\bprotocol\x12\x1d\n" +
 	"\n" +
@@ -821,13 +842,14 @@ const file_raftlab_transport_v1_transport_proto_rawDesc = "" +
 	"\x06offset\x18\x02 \x01(\x06R\x06offset\x12\x12\n" +
 	"\x04data\x18\x03 \x01(\fR\x04data\x12\x16\n" +
 	"\x06crc32c\x18\x04 \x01(\aR\x06crc32c\x12\x12\n" +
-	"\x04last\x18\x05 \x01(\bR\x04last\"\x8d\x01\n" +
+	"\x04last\x18\x05 \x01(\bR\x04last\"\xa1\x01\n" +
 	"\rSnapshotOffer\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\x04R\x04from\x12\x0e\n" +
 	"\x02to\x18\x03 \x01(\x04R\x02to\x12\x14\n" +
 	"\x05epoch\x18\x05 \x01(\x04R\x05epoch\x12\x18\n" +
 	"\amessage\x18\x06 \x01(\fR\amessage\x12(\n" +
-	"\x10wants_chunk_acks\x18\a \x01(\bR\x0ewantsChunkAcks\"Z\n" +
+	"\x10wants_chunk_acks\x18\a \x01(\bR\x0ewantsChunkAcks\x12\x12\n" +
+	"\x04size\x18\b \x01(\x04R\x04size\"Z\n" +
 	"\vSnapshotAck\x12\x16\n" +
 	"\x06offset\x18\x01 \x01(\x04R\x06offset\x12\x12\n" +
 	"\x04done\x18\x02 \x01(\bR\x04done\x12\x1f\n" +
