@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"cmp"
 	"slices"
 	"sync/atomic"
 
@@ -14,36 +15,64 @@ import (
 //   - Any other node may be a leader of which this node has not learned yet, so it may send anything but requests.
 //     After a restart, a removed node is among these too.
 //
-// A node that replays its log goes through old memberships, and may drop its present leader on the way. Only that
-// leader can give it the entry that names the leader again. So a dropped node is let back in, as one of the others,
-// if it has led the cluster beyond the end of this node's log.
+// A node that replays its log goes through old memberships, and may drop present members on the way. It needs their
+// entries to name them again, and they may need its vote first. So a dropped node counts as one of the others for
+// as long as it leads or campaigns with a log that is ahead of this node's.
+
+// droppedNode is a node that SetPeers has left out.
+type droppedNode struct {
+	Peer
+
+	offered uint64 // its logProgress.offered at its last handshake since
+}
 
 // logProgress is what the outgoing messages reveal about this node's log. It is safe for concurrent use.
 type logProgress struct {
-	leaderCommit atomic.Uint64 // the commit index in the last append
+	offered      atomic.Uint64 // the commit index of the last append, or the last index of the last campaign
 	acknowledged atomic.Uint64 // the index in the last acceptance of an append
 }
 
 func (p *logProgress) observe(m *pb.Message) {
-	switch {
-	case m.GetType() == pb.MsgApp:
-		p.leaderCommit.Store(m.GetCommit())
-	case m.GetType() == pb.MsgAppResp && !m.GetReject():
+	switch kind := m.GetType(); {
+	case kind == pb.MsgApp:
+		p.offered.Store(m.GetCommit())
+	case kind == pb.MsgVote || kind == pb.MsgPreVote:
+		p.offered.Store(m.GetIndex())
+	case kind == pb.MsgAppResp && !m.GetReject():
 		p.acknowledged.Store(m.GetIndex())
 	}
 }
 
-func (p *logProgress) isBehind(commit uint64) bool {
-	return commit > max(p.leaderCommit.Load(), p.acknowledged.Load())
+func (p *logProgress) isBehind(index uint64) bool {
+	return index > max(p.offered.Load(), p.acknowledged.Load())
+}
+
+// checkNotShutOut returns an error if a node of the given cluster may send nothing.
+func (t *Transport) checkNotShutOut(clusterID, id uint64) error {
+	t.peersMu.Lock()
+	defer t.peersMu.Unlock()
+	return t.checkNotShutOutLocked(clusterID, id)
+}
+
+func (t *Transport) checkNotShutOutLocked(clusterID, id uint64) error {
+	if dropped := t.dropped[id]; dropped.ClusterID != clusterID || t.progress.isBehind(dropped.offered) {
+		return nil
+	}
+	t.undiscoverLocked(id)
+	return deniedf("node %d has been removed from the peers of node %d", id, t.selfID)
 }
 
 // admit records a valid handshake, unless the caller is shut out. A caller that is no member becomes a peer too,
 // so that Raft can respond to it.
-func (t *Transport) admit(caller Peer, epoch, leaderCommit uint64) error {
+func (t *Transport) admit(caller Peer, epoch, offered uint64) error {
 	t.peersMu.Lock() // throughout, so that SetPeers can't drop the caller in between
 	defer t.peersMu.Unlock()
-	if t.dropped[caller.ID] == caller.ClusterID && !t.progress.isBehind(leaderCommit) {
-		return deniedf("node %d has been removed from the peers of node %d", caller.ID, t.selfID)
+	if dropped := t.dropped[caller.ID]; dropped.ClusterID == caller.ClusterID {
+		t.dropped[caller.ID] = droppedNode{Peer: dropped.Peer, offered: offered}
+		caller.Address = cmp.Or(caller.Address, dropped.Address)
+	}
+	if err := t.checkNotShutOutLocked(caller.ClusterID, caller.ID); err != nil {
+		return err
 	}
 	if restarted := t.handshakes.add(caller, epoch); restarted {
 		t.reassembler.forget(caller.ID)
@@ -60,7 +89,13 @@ func (t *Transport) admit(caller Peer, epoch, leaderCommit uint64) error {
 func (t *Transport) forgetIfGone(id uint64) {
 	t.peersMu.Lock()
 	defer t.peersMu.Unlock()
-	if containsID(t.discovered, id) && !t.streams.hasOpen(id) {
+	if !t.streams.hasOpen(id) {
+		t.undiscoverLocked(id)
+	}
+}
+
+func (t *Transport) undiscoverLocked(id uint64) {
+	if containsID(t.discovered, id) {
 		t.discovered = withoutID(t.discovered, id)
 		t.reconcilePeersLocked()
 	}

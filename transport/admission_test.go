@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	pb "go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
 
 	"raftlab/internal/testutil"
 )
@@ -57,11 +58,11 @@ func TestDroppedNodeIsShutOutUntilItIsNamedAgain(t *testing.T) {
 	})
 }
 
-// Node 2 was given the present members, and then replays a membership from before node 1 joined.
+// Node 2 was given the present members, and then replays a membership from before node 1 joined. Node 1
+// announces no address.
 func TestNodeThatReplaysItsLogKeepsItsLeader(t *testing.T) {
 	testutil.InVirtualTime(t, func(t *testing.T) {
 		a, b := startPairInMemory(t, Config{})
-		a.withLock(func() { a.identity.PeerAddress = a.address })
 		m := appendMessage(5, 10)
 		assert.True(t, isDelivered(a, b, m))
 		acknowledge(b, 6)
@@ -71,6 +72,18 @@ func TestNodeThatReplaysItsLogKeepsItsLeader(t *testing.T) {
 		assert.True(t, isDelivered(a, b, m))
 		assert.True(t, isDelivered(b, a, heartbeat(2, 1)), "it can respond")
 		assert.False(t, isDelivered(a, b, proposal(1, 2)))
+
+		acknowledge(b, m.GetCommit())
+		assert.False(t, isDelivered(a, b, m), "once it has caught up")
+		assert.Empty(t, b.transport.PeerStats())
+
+		vote := &pb.Message{
+			Type: pb.MsgPreVote.Enum(), From: m.From, To: m.To, Term: m.Term, LogTerm: m.Term, Index: m.Commit,
+		}
+		assert.False(t, isDelivered(a, b, vote), "a candidate with the same log")
+		vote = proto.CloneOf(vote)
+		*vote.Index++
+		assert.True(t, isDelivered(a, b, vote), "a candidate with a longer log")
 	})
 }
 

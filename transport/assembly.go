@@ -6,6 +6,9 @@ import "slices"
 // that an eighth of the data is copied twice.
 const maxPreallocation = 8
 
+// minPieceSize keeps the slice headers of tiny pieces from outweighing their data.
+const minPieceSize = 64
+
 // assembly collects the pieces of an entry or a snapshot into one slice. A sender that declares a size and then
 // hangs must not cost that much memory, and a slice that grows with the data would take several times its size.
 // So an assembly keeps the first pieces apart, and allocates the whole once they justify it.
@@ -20,6 +23,9 @@ type assembly struct {
 func (a *assembly) write(parts ...[]byte) {
 	a.received += totalLen(parts)
 	if a.whole == nil && (a.size == 0 || a.received < a.size/maxPreallocation) {
+		if last := len(a.pieces) - 1; last >= 0 && len(a.pieces[last]) < minPieceSize {
+			parts, a.pieces = append([][]byte{a.pieces[last]}, parts...), a.pieces[:last]
+		}
 		a.pieces = append(a.pieces, slices.Concat(parts...))
 		return
 	}

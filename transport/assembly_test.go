@@ -27,3 +27,13 @@ func TestAssemblyFollowsTheBytesThatHaveArrived(t *testing.T) {
 		assert.True(t, bytes.Equal(data, a.bytes()), "declared %d", declared)
 	}
 }
+
+func TestAssemblyJoinsTinyPieces(t *testing.T) {
+	data := randomBytes(100*minPieceSize, 1)
+	var a assembly
+	for piece := range slices.Chunk(data, 1) {
+		a.write(piece)
+	}
+	assert.Len(t, a.pieces, 100)
+	assert.True(t, bytes.Equal(data, a.bytes()))
+}

@@ -51,7 +51,8 @@ type Config struct {
 	// MaxQueueBytes bounds the memory of the messages queued in one lane, in which each entry counts with
 	// 120 bytes more than its size. An empty queue accepts a message of any size. Keep it above what Raft
 	// has in flight to one follower. The default of 512 MiB is twice what etcd's example allows, which is 256
-	// appends of 1 MiB. If your entries are larger than 1 MiB, set Raft's MaxInflightBytes to 256 MiB or less.
+	// appends of 1 MiB. A follower can exceed it only if it lacks entries above 2 MiB, or two million small ones.
+	// Raft's MaxInflightBytes prevents that.
 	MaxQueueBytes int64
 	// MaxQueueLength bounds their number, however small they are. A value below 65,536 selects that bound.
 	MaxQueueLength int

@@ -143,8 +143,8 @@
 // # Untrusted input
 //
 // With either codec, the receiver checks the sender before it keeps any data. An entry or a snapshot
-// that arrives in pieces takes at most eight times the bytes that have arrived, whatever size its sender
-// declares. The partial entries of all senders together take at most 1 GiB, beyond which the one that
+// that arrives in pieces takes at most nine times the bytes that have arrived, whatever size its sender
+// declares. The partial entries of all senders together keep at most 1 GiB, beyond which the one that
 // has been idle longest is discarded. A node receives one snapshot at a time. Besides that, gRPC buffers
 // a flow-control window and a message for each stream.
 //

@@ -52,7 +52,7 @@ func (s service) Hello(ctx context.Context, req *transportv1.HelloRequest) (*tra
 		err = s.claim.acquire(self.NodeID, req.GetClusterId())
 	}
 	if err == nil {
-		err = s.admit(caller, req.GetEpoch(), req.GetLeaderCommit())
+		err = s.admit(caller, req.GetEpoch(), req.GetOfferedIndex())
 	}
 	if err != nil {
 		return nil, s.reject(req.GetFrom(), err)

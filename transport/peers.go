@@ -88,15 +88,16 @@ func (t *Transport) restartPeer(id uint64) *peer {
 // Call it whenever a configuration change or a snapshot has changed the members, learners included.
 // SetPeers copies the slice.
 //
-// Only peers can forward proposals to this node. A node that was a peer and is left out can send nothing
-// until it is named again, unless it proves to be a leader whose log this node still lacks.
+// Only peers can forward proposals to this node. A node that was a peer and is left out is shut out until it
+// is named again. Its other messages pass only while it leads or campaigns with a log that is ahead of this
+// node's, so that a node which replays old memberships can still catch up.
 func (t *Transport) SetPeers(peers []Peer) {
 	clusterID := t.handler.Identity().ClusterID
 
 	t.peersMu.Lock()
 	defer t.peersMu.Unlock()
 	for _, previous := range t.members {
-		t.dropped[previous.ID] = previous.ClusterID
+		t.dropped[previous.ID] = droppedNode{Peer: previous}
 	}
 	t.members = slices.Clone(peers)
 	for i, p := range peers {

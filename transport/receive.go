@@ -187,6 +187,9 @@ func (t *Transport) checkEnvelope(ctx context.Context, f *frame) (clusterID uint
 // validated. The caller must have checked the envelope. The message does not refer to pooled
 // memory.
 func (t *Transport) deliver(clusterID uint64, f *frame, now time.Time) error {
+	if err := t.checkNotShutOut(clusterID, f.From); err != nil {
+		return err
+	}
 	if r := t.recorder(); r.IsOn() && !f.isFiller() {
 		r.Received(f.id())
 	}

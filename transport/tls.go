@@ -91,6 +91,9 @@ func (c Config) checkTLS() error {
 		return errors.New("transport: Config.TLS and Config.Certificate are both set, but only one may be")
 	case len(c.TLS.Certificates) == 0 && (c.TLS.GetCertificate == nil || c.TLS.GetClientCertificate == nil):
 		return errors.New("transport: Config.TLS needs Certificates, or both GetCertificate and GetClientCertificate")
+	case c.TLS.GetConfigForClient != nil:
+		return errors.New("transport: Config.TLS has GetConfigForClient, which would replace the check of the " +
+			"caller; rotate certificates with GetCertificate, and CAs with VerifyConnection")
 	case c.TLS.InsecureSkipVerify && c.TLS.VerifyConnection == nil && c.TLS.VerifyPeerCertificate == nil:
 		return errors.New("transport: Config.TLS has InsecureSkipVerify, so it needs VerifyConnection or " +
 			"VerifyPeerCertificate; to ignore only the host name, set RootCAs and Config.CanActAs instead")
@@ -148,7 +151,7 @@ func (s serviceTLS) verifyServer(state tls.ConnectionState) (err error) {
 }
 
 func (s serviceTLS) authorize(state *tls.ConnectionState, nodeID uint64) error {
-	if len(state.PeerCertificates) == 0 { // GetConfigForClient may have replaced the server's configuration
+	if len(state.PeerCertificates) == 0 { // the server was created without ServerOptions
 		return errors.New("the peer has presented no certificate")
 	}
 	if leaf := state.PeerCertificates[0]; s.canActAs != nil && !s.canActAs(leaf, nodeID) {

@@ -115,6 +115,10 @@ func TestUnsafeTLSIsRefused(t *testing.T) {
 	for want, cfg := range map[string]Config{
 		"CanActAs has no effect": {CanActAs: hasSPIFFEID},
 		"needs Certificates":     {TLS: &tls.Config{RootCAs: roots}},
+		"has GetConfigForClient": {TLS: &tls.Config{
+			Certificates: own, RootCAs: roots,
+			GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return new(tls.Config), nil },
+		}},
 		"needs RootCAs":          {TLS: &tls.Config{Certificates: own}},
 		"needs VerifyConnection": {TLS: &tls.Config{Certificates: own, RootCAs: roots, InsecureSkipVerify: true}},
 	} {

@@ -31,7 +31,7 @@ type Transport struct {
 	// node knows its leader only from the handshake until it has replayed enough of the log, and it
 	// must be able to respond in the meantime.
 	discovered []Peer
-	dropped    map[uint64]uint64 // the cluster of each node that has left members; see admission.go
+	dropped    map[uint64]droppedNode // the nodes that have left members
 
 	// peers is copied on write, so that Send needs no lock.
 	peers atomic.Pointer[map[uint64]*peer]
@@ -59,7 +59,7 @@ func New(cfg Config, h Handler) *Transport {
 		localNode:   newLocalNode(cfg, h),
 		logLimiter:  rate.Sometimes{Interval: 10 * time.Second},
 		reassembler: newReassembler(),
-		dropped:     make(map[uint64]uint64),
+		dropped:     make(map[uint64]droppedNode),
 		inbound:     inboundSnapshots{resumeWindow: cfg.SnapshotResumeWindow},
 	}
 	instrument.Of(t).Reassembly = t.reassembler.durations

@@ -42,9 +42,10 @@ type HelloRequest struct {
 	// Advertised address of the caller's peer port. A node that doesn't know
 	// the membership yet sends its responses there.
 	FromAddress string `protobuf:"bytes,9,opt,name=from_address,json=fromAddress,proto3" json:"from_address,omitempty"`
-	// The commit index that the caller last sent as a leader, or 0. A receiver whose log
-	// is shorter admits the caller even if it has dropped it from its peers.
-	LeaderCommit  uint64 `protobuf:"varint,10,opt,name=leader_commit,json=leaderCommit,proto3" json:"leader_commit,omitempty"`
+	// The commit index that the caller last sent as a leader, or the last index with which
+	// it last campaigned. A receiver whose log is shorter admits the caller even if it has
+	// dropped it from its peers.
+	OfferedIndex  uint64 `protobuf:"varint,10,opt,name=offered_index,json=offeredIndex,proto3" json:"offered_index,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -142,9 +143,9 @@ func (x *HelloRequest) GetFromAddress() string {
 	return ""
 }
 
-func (x *HelloRequest) GetLeaderCommit() uint64 {
+func (x *HelloRequest) GetOfferedIndex() uint64 {
 	if x != nil {
-		return x.LeaderCommit
+		return x.OfferedIndex
 	}
 	return 0
 }
@@ -801,8 +802,8 @@ const file_raftlab_transport_v1_transport_proto_rawDesc = "" +
 	"\x13receive_limit_bytes\x18\a \x01(\x04R\x11receiveLimitBytes\x12\x14\n" +
 	"\x05epoch\x18\b \x01(\x04R\x05epoch\x12!\n" +
 	"\ffrom_address\x18\t \x01(\tR\vfromAddress\x12#\n" +
-	"\rleader_commit\x18\n" +
-	" \x01(\x04R\fleaderCommit\"\xb0\x01\n" +
+	"\roffered_index\x18\n" +
+	" \x01(\x04R\fofferedIndex\"\xb0\x01\n" +
 	"\rHelloResponse\x12\x1a\n" +
 	"\bprotocol\x18\x01 \x01(\rR\bprotocol\x12\x1d\n" +
 	"\n" +
