@@ -9,11 +9,11 @@ import (
 
 // make test sets -short, and keeps one cheap case of each feature. make check runs the others too.
 
-// SkipIfShort skips a test that takes seconds if -short is set.
+// SkipIfShort skips a slow test, such as a whole scenario, if -short is set.
 func SkipIfShort(t testing.TB) {
 	t.Helper()
 	if testing.Short() {
-		t.Skip("skipped with -short because it takes several seconds")
+		t.Skip("skipped with -short because it is slow")
 	}
 }
 

@@ -53,6 +53,7 @@ func (l adviceLoad) expectLatency(t *testing.T, settings string, shortest, longe
 }
 
 func TestUnaryChunksMustHoldAllWritesInFlight(t *testing.T) {
+	testutil.SkipIfShort(t)
 	testutil.SkipIfRace(t, onlyChecksMetrics)
 	base := adviceLoad{clients: 12, valueSize: 4 << 10, delay: 40 * time.Millisecond}
 	base.forNeighbors(t, func(t *testing.T, l adviceLoad) {
@@ -69,6 +70,7 @@ func TestUnaryChunksMustHoldAllWritesInFlight(t *testing.T) {
 }
 
 func TestWindowOfTwiceTheBandwidthDelayProductFillsTheLink(t *testing.T) {
+	testutil.SkipIfShort(t)
 	testutil.SkipIfRace(t, onlyChecksMetrics)
 	base := adviceLoad{clients: 16, valueSize: 16 << 10, delay: 80 * time.Millisecond}
 	base.forNeighbors(t, func(t *testing.T, l adviceLoad) {

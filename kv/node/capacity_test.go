@@ -71,9 +71,10 @@ func TestDiskFullErrorExplainsTheReserve(t *testing.T) {
 // The leader rejects writes if too few voters have disk space to form a quorum, even though it has
 // space itself.
 func TestQuorumOutOfDiskSpace(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	const full = 2
-	for _, voters := range testutil.FewIfShort(t, []int{3, 4}) {
+	for _, voters := range []int{3, 4} {
 		t.Run(fmt.Sprint(full, " of ", voters), func(t *testing.T) {
 			t.Parallel()
 			disks := map[uint64]*storagetest.FS{}
@@ -103,6 +104,7 @@ func TestQuorumOutOfDiskSpace(t *testing.T) {
 
 // A voter that does not respond does not count as having room, and a new leader finds that out at once.
 func TestUnresponsiveVoterHasNoRoom(t *testing.T) {
+	testutil.SkipIfShort(t)
 	for name, tt := range map[string]struct {
 		poweredOff bool
 		leader     uint64

@@ -205,6 +205,7 @@ func TestCatchUpSurvivesBriefOutages(t *testing.T) {
 }
 
 func TestHopelessFollowerPinsABoundedLog(t *testing.T) {
+	testutil.SkipIfShort(t)
 	testutil.InVirtualTime(t, func(t *testing.T) {
 		c := startCatchUpCluster(t, 1, 16<<10, "")
 		stop := c.load(2 * catchUpLink)
@@ -356,7 +357,7 @@ func TestTransferToATrailingFollower(t *testing.T) {
 	)
 	lag := func(seconds int) []int { return slices.Repeat([]int{large}, seconds*valuesPerSecond) }
 	tiny := func(count int) []int { return slices.Repeat([]int{1}, count) }
-	for name, tt := range map[string]struct {
+	for name, tt := range testutil.OnlyIfShort(t, map[string]struct {
 		sizes         []int // of the values that the follower lacks
 		settings      string
 		delay         time.Duration
@@ -377,7 +378,7 @@ func TestTransferToATrailingFollower(t *testing.T) {
 		},
 		"partitioned": {sizes: lag(3), isPartitioned: true, wantSeconds: 1, wantErr: "(1s): check that it is running"},
 		"automatic":   {sizes: lag(3), isAutomatic: true, wantSeconds: 1, wantErr: tooFar + "1s"},
-	} {
+	}, "catches up", "too far behind") {
 		t.Run(name, func(t *testing.T) {
 			testutil.InVirtualTime(t, func(t *testing.T) {
 				c := startCatchUpCluster(t, 3, large, "log-retention 4MiB "+tt.settings)
@@ -457,6 +458,7 @@ func TestTransferToAFollowerThatReceivesASnapshot(t *testing.T) {
 
 // A leader that leaves does not wait for a follower that cannot catch up.
 func TestLeavingLeaderPassesOverATrailingFollower(t *testing.T) {
+	testutil.SkipIfShort(t)
 	for name, leave := range map[string]func(*catchUpCluster) error{
 		"shutdown": func(c *catchUpCluster) error { return c.members[0].Stop(c.t.Context()) },
 		"removal": func(c *catchUpCluster) error {
@@ -539,6 +541,7 @@ func TestLearnerIsPromotedUnderLoad(t *testing.T) {
 
 // The backlog is one append, which takes 50 s. A deadline would make the leader start over each time.
 func TestSlowAppendArrives(t *testing.T) {
+	testutil.SkipIfShort(t)
 	for _, peerTransport := range []string{transport.PeerTransportUnary, transport.PeerTransportStream} {
 		testutil.InVirtualTime(t, func(t *testing.T) {
 			c := startCatchUpCluster(t, 1, 100_000,

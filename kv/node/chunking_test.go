@@ -145,6 +145,7 @@ func TestLargeValuesSurviveBufferReuse(t *testing.T) {
 // The append-size that the errors suggest lets chunking=none carry batches of many times the limit,
 // whether their commands share entries or each has the framing of its own entry.
 func TestFittingAppendSizeAvoidsTheStall(t *testing.T) {
+	testutil.SkipIfShort(t)
 	const limit = 1 << 10
 	for _, packing := range []string{"packed", "entry"} {
 		for _, valueSize := range []int{0, limit / 3, limit * 2 / 3} {

@@ -84,7 +84,7 @@ func getsServedBy(t *testing.T, m *testNode, cl *client.Client, mode client.Read
 // A follower that is partitioned from the leader stalls one read. It still serves stale reads, and
 // gets its share of the others once it has recovered.
 func TestClientAvoidsPartitionedFollower(t *testing.T) {
-	for name, tt := range map[string]struct {
+	for name, tt := range testutil.OnlyIfShort(t, map[string]struct {
 		call     clientCall
 		unary    bool
 		deadline time.Duration
@@ -93,7 +93,7 @@ func TestClientAvoidsPartitionedFollower(t *testing.T) {
 		"unary":          {call: clientGet(client.ReadFollower), unary: true, deadline: time.Minute},
 		"short deadline": {call: clientGet(client.ReadFollower), deadline: 200 * time.Millisecond},
 		"scan":           {call: clientScan, deadline: time.Minute},
-	} {
+	}, "batched") {
 		t.Run(name, func(t *testing.T) {
 			testutil.InVirtualTime(t, func(t *testing.T) {
 				c := startVirtualCluster(t, 3)
@@ -116,8 +116,9 @@ func TestClientAvoidsPartitionedFollower(t *testing.T) {
 // nor refreshes take them back before the leader responds again. This network has no TCP
 // acknowledgments to go by, like a path through a proxy.
 func TestClientAvoidsUnreachableLeader(t *testing.T) {
+	testutil.SkipIfShort(t)
 	const deadline = 2 * time.Second
-	for name, tt := range testutil.OnlyIfShort(t, map[string]struct {
+	for name, tt := range map[string]struct {
 		call           clientCall
 		attemptTimeout time.Duration
 		want           int
@@ -127,7 +128,7 @@ func TestClientAvoidsUnreachableLeader(t *testing.T) {
 		"lease":              {call: clientGet(client.ReadLease), attemptTimeout: time.Second, want: 1},
 		"stale":              {call: clientGet(client.ReadStale), want: 1},
 		"no attempt timeout": {call: clientPut, want: 4}, // three more start before the probe times out
-	}, "put", "linearizable") {
+	} {
 		t.Run(name, func(t *testing.T) {
 			testutil.InVirtualTime(t, func(t *testing.T) {
 				c := startVirtualCluster(t, 3)

@@ -97,16 +97,17 @@ func (l diskLoad) write(ctx context.Context, m *testNode, count int) error {
 // A disk of the documented size accepts unthrottled inserts and overwrites, even after a crash at the worst
 // moment, which is just before a snapshot is complete.
 func TestDocumentedDiskSizeSuffices(t *testing.T) {
+	testutil.SkipIfShort(t)
 	testutil.SkipIfRace(t, fillsADisk)
 	type variant struct {
 		diskLoad
 		limit []string
 	}
-	for name, test := range testutil.OnlyIfShort(t, map[string]variant{
+	for name, test := range map[string]variant{
 		"latency-bound":   {largeValues, []string{"disk-delay", "1ms"}},
 		"bandwidth-bound": {largeValues, []string{"disk-bandwidth", "200MB/s"}},
 		"tiny values":     {tinyValues, []string{"disk-bandwidth", "200MB/s"}},
-	}, "bandwidth-bound") {
+	} {
 		t.Run(name, func(t *testing.T) {
 			testutil.InVirtualTime(t, func(t *testing.T) {
 				disk := storagetest.New()
@@ -136,9 +137,9 @@ func TestDocumentedDiskSizeSuffices(t *testing.T) {
 
 // Inserts are accepted up to the documented size, and are rejected while a snapshot of them all still fits.
 func TestGrowingStoreLeavesRoomForItsSnapshot(t *testing.T) {
+	testutil.SkipIfShort(t)
 	testutil.SkipIfRace(t, fillsADisk)
-	for name, load := range testutil.OnlyIfShort(t,
-		map[string]diskLoad{"large values": largeValues, "tiny values": tinyValues}, "large values") {
+	for name, load := range map[string]diskLoad{"large values": largeValues, "tiny values": tinyValues} {
 		t.Run(name, func(t *testing.T) {
 			testutil.InVirtualTime(t, func(t *testing.T) {
 				m := startCluster(t, 1, load.on(t, newVirtualCluster(t), nil, "disk-delay", "1ms"))[0]

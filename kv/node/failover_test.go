@@ -218,6 +218,7 @@ func TestLeaseOutlastsAFalseSuspicion(t *testing.T) {
 
 // Reads that keep arriving take little more than the round trips that they need.
 func TestReadLatencyInRoundTrips(t *testing.T) {
+	testutil.SkipIfShort(t)
 	const roundTrip = 50 * time.Millisecond
 	for _, tt := range []struct {
 		nodes    int

@@ -22,6 +22,7 @@ func (c *virtualCluster) setLeaderLinks(link simnet.Link, to ...uint64) {
 }
 
 func TestLeaderLosesLargePackets(t *testing.T) {
+	testutil.SkipIfShort(t)
 	const (
 		lastError = `its log entries don't.* Last error, for node [23]: \w`
 		gaveUp    = "^gave up .*" + lastError
@@ -71,6 +72,7 @@ func TestLeaderLosesLargePackets(t *testing.T) {
 
 // Node 2 is distant, and has the most disk space. All logs are equally long.
 func TestLeaderChoosesTheNearSuccessor(t *testing.T) {
+	testutil.SkipIfShort(t)
 	for name, giveUp := range map[string]func(*testing.T, *virtualCluster){
 		"graceful stop": func(t *testing.T, c *virtualCluster) { require.NoError(t, c.members[0].Stop(t.Context())) },
 		"full disk":     func(_ *testing.T, c *virtualCluster) { c.disks[1].SetCapacity(12 << 20) },
@@ -97,6 +99,7 @@ func TestLeaderChoosesTheNearSuccessor(t *testing.T) {
 
 // Nothing is committed for a long time, and the connections have failed once, but the value moves.
 func TestLeaderStaysWhileLargeValueIsMoving(t *testing.T) {
+	testutil.SkipIfShort(t)
 	for _, chunking := range []string{"none", "fragment", "paced"} {
 		t.Run(chunking, func(t *testing.T) {
 			testutil.InVirtualTime(t, func(t *testing.T) {

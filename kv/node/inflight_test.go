@@ -227,6 +227,7 @@ func TestCallsAboveTheLimitAreRejected(t *testing.T) {
 // Small responses and the state of their calls count against the limit until they have been read,
 // and clients that don't read them are disconnected.
 func TestUnreadSmallResponses(t *testing.T) {
+	testutil.SkipIfShort(t)
 	const conns, calls = 20, 1000
 	m := startWithSmallLimit(t)
 	require.NoError(t, putValue(testutil.Context(t), m.kv, make([]byte, 1000)))

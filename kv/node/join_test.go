@@ -125,6 +125,7 @@ func TestJoin(t *testing.T) {
 // A node that has departed, as after scaling down, is removed. When it returns with its old data,
 // it discards that data and joins under a new ID.
 func TestRemovedNodeJoinsAgain(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	w := new(fakeNetwork)
 	dir := t.TempDir()
@@ -173,6 +174,7 @@ func TestRemovedNodeJoinsAgain(t *testing.T) {
 // For any number of initial members, all are voters from the start, so none can lead without a
 // quorum.
 func TestBootstrapIncludesAllInitialMembers(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	for _, number := range []int{1, 2, 4, 5} {
 		w := new(fakeNetwork)

@@ -18,7 +18,7 @@ import (
 // partitioned, and they restart with a short timeout. They must not elect a leader while the lease
 // lasts, however often they restart.
 func TestLeasePromiseSurvivesRestarts(t *testing.T) {
-	for _, restarts := range []int{1, 2} {
+	for _, restarts := range testutil.FewIfShort(t, []int{1, 2}) {
 		t.Run(fmt.Sprint(restarts), func(t *testing.T) {
 			testutil.InVirtualTime(t, func(t *testing.T) { testLeasePromise(t, restarts) })
 		})

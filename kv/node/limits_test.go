@@ -94,7 +94,7 @@ func TestLimitsAreCountedWhenTheyBind(t *testing.T) {
 	large := func(clients int, settings string) limitLoad {
 		return limitLoad{settings: settings, clients: clients, valueSize: 100 << 10}
 	}
-	for name, tt := range map[string]struct {
+	for name, tt := range testutil.OnlyIfShort(t, map[string]struct {
 		load limitLoad
 		want string // the counters, without the suffix _reached
 		may  string // a counter that depends on whether writes happen to arrive together
@@ -134,7 +134,7 @@ func TestLimitsAreCountedWhenTheyBind(t *testing.T) {
 		},
 		"read rounds, unused": {load: limitLoad{settings: "inflight-read-rounds 1", clients: 1}},
 		"read rounds, enough": {load: limitLoad{clients: 8}},
-	} {
+	}, "small values", "batch-count", "max-message-size", "inflight-messages", "admission-bytes") {
 		t.Run(name, func(t *testing.T) {
 			var reached []string
 			for counter, n := range tt.load.run(t) {
@@ -168,6 +168,7 @@ func TestLightLoadExercisesOnlyWhatEveryWriteUses(t *testing.T) {
 }
 
 func TestLoadsThatExerciseASetting(t *testing.T) {
+	testutil.SkipIfShort(t)
 	testutil.SkipIfRace(t, onlyChecksMetrics)
 	for _, tt := range []struct {
 		name, settings string
@@ -238,6 +239,7 @@ func TestCompressionSavingsAreCounted(t *testing.T) {
 
 // A limit that every write reaches on its own turns batching=adaptive off.
 func TestLimitThatPreventsWaitingIsCounted(t *testing.T) {
+	testutil.SkipIfShort(t)
 	staggered := flow{clients: 4, op: func(ctx context.Context, cl *client.Client, n uint64) error {
 		time.Sleep(time.Duration(n%4) * time.Millisecond) // no write finds another in the queue
 		return putOp(256)(ctx, cl, n)

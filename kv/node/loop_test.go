@@ -64,7 +64,7 @@ func TestLeaderThatWaitsForAFrozenDisk(t *testing.T) {
 
 // The status of a node says why the leader does not hear from it, also if it used to be the leader.
 func TestStatusShowsALoopThatWaits(t *testing.T) {
-	for _, loop := range []string{"async", "blocking", "serial", "early-apply"} {
+	for _, loop := range testutil.FewIfShort(t, []string{"async", "blocking", "serial", "early-apply"}) {
 		for role, index := range map[string]int{"leader": 0, "follower": 1} {
 			t.Run(loop+" "+role, func(t *testing.T) {
 				testutil.InVirtualTime(t, func(t *testing.T) {

@@ -94,8 +94,9 @@ func (c *tightCluster) setHeadroom(id uint64, headroom int64) {
 // Overwrites fill a small disk many times within the 5 s for which a small gain has to wait. They are
 // rejected only while a snapshot is being saved, whichever node has that disk.
 func TestOverwritesOnASmallDiskPauseBriefly(t *testing.T) {
+	testutil.SkipIfShort(t)
 	testutil.SkipIfRace(t, fillsADisk)
-	for name, tt := range testutil.OnlyIfShort(t, map[string]struct {
+	for name, tt := range map[string]struct {
 		small    uint64
 		headroom int64
 	}{
@@ -104,7 +105,7 @@ func TestOverwritesOnASmallDiskPauseBriefly(t *testing.T) {
 		"follower":              {small: 2, headroom: tightMargin + 8<<20},
 		"follower, always low":  {small: 2, headroom: 4 << 20},
 		"follower, little room": {small: 2, headroom: 3 << 20},
-	}, "leader, always low") {
+	} {
 		t.Run(name, func(t *testing.T) {
 			testutil.InVirtualTime(t, func(t *testing.T) {
 				c := startTightCluster(t, 2)
@@ -125,6 +126,7 @@ func TestOverwritesOnASmallDiskPauseBriefly(t *testing.T) {
 
 // A node doesn't save one snapshot after another if they can't end the shortage.
 func TestFullDiskCausesNoLoopOfSnapshots(t *testing.T) {
+	testutil.SkipIfShort(t)
 	const duration = 30 * time.Second
 	deleteAbsentKey := func(c *tightCluster, _ int) {
 		_, err := c.members[0].KV().Delete(c.t.Context(), &kvv1.DeleteRequest{Key: []byte("absent")})
@@ -158,6 +160,7 @@ func TestFullDiskCausesNoLoopOfSnapshots(t *testing.T) {
 
 // A follower rejects no writes, so only this warning says why its WAL keeps growing.
 func TestSnapshotThatDoesNotFitIsLogged(t *testing.T) {
+	testutil.SkipIfShort(t)
 	testutil.InVirtualTime(t, func(t *testing.T) {
 		c := startTightCluster(t, 3)
 		for i := range tightKeys {
@@ -173,6 +176,7 @@ func TestSnapshotThatDoesNotFitIsLogged(t *testing.T) {
 
 // A snapshot that frees less than an eighth of its size has to wait, but it does come.
 func TestFewDeletesFreeSpaceEventually(t *testing.T) {
+	testutil.SkipIfShort(t)
 	testutil.SkipIfRace(t, fillsADisk)
 	testutil.InVirtualTime(t, func(t *testing.T) {
 		c := startTightCluster(t, 1)
@@ -190,6 +194,7 @@ func TestFewDeletesFreeSpaceEventually(t *testing.T) {
 
 // If another program fills the disk, no write closes the current segment, which may be all that can be freed.
 func TestRejectingNodeReleasesItsCurrentSegment(t *testing.T) {
+	testutil.SkipIfShort(t)
 	testutil.InVirtualTime(t, func(t *testing.T) {
 		c := startTightCluster(t, 1)
 		for i := range 24 { // 6 MiB in the second segment
@@ -203,6 +208,7 @@ func TestRejectingNodeReleasesItsCurrentSegment(t *testing.T) {
 
 // The leader learns at once that a voter has room again, even while it waits for another that is silent.
 func TestLeaderHearsAtOnceThatAVoterHasRoom(t *testing.T) {
+	testutil.SkipIfShort(t)
 	for _, poweredOff := range []bool{false, true} {
 		testutil.InVirtualTime(t, func(t *testing.T) {
 			c := startVirtualCluster(t, 3, "storage", StorageWAL)
@@ -255,6 +261,7 @@ func TestWaitForRoomEndsWhenTheNodeStops(t *testing.T) {
 // The leader counts each rejection under its cause, and logs the first in 10 s. A follower that passes a
 // write on has not rejected it, even if it is full.
 func TestRejectionsAreCountedAndLogged(t *testing.T) {
+	testutil.SkipIfShort(t)
 	for counter, tt := range map[string]struct {
 		full   []uint64
 		reason string

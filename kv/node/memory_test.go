@@ -97,6 +97,7 @@ func TestMemoryPressure(t *testing.T) {
 
 // The values that a slow snapshot transfer keeps in memory never cause a write to be rejected.
 func TestWritesComeBeforeASlowRecovery(t *testing.T) {
+	testutil.SkipIfShort(t)
 	leader := startStableCluster(t, 1, func(o *Options) {
 		o.Config.LogRetention = 256 << 10
 		o.Config.SnapshotRate = 1 << 10

@@ -18,6 +18,7 @@ import (
 
 // One packet for each client takes longer than any election timeout, so taking turns would not do.
 func TestHeartbeatsSurviveASaturatedInterface(t *testing.T) {
+	testutil.SkipIfShort(t)
 	testutil.SkipIfRace(t, onlyChecksMetrics)
 	const connections, size, window = 160, 4 << 10, 3 * time.Second
 	testutil.InVirtualTime(t, func(t *testing.T) {

@@ -65,6 +65,7 @@ func TestConfigureRuntime(t *testing.T) {
 
 // A node near its memory limit rejects writes that add data, until deletes free memory.
 func TestFullMemoryRejectsWrites(t *testing.T) {
+	testutil.SkipIfShort(t)
 	m := startCluster(t, 1, nil)[0]
 	cfg := DefaultConfig()
 	cfg.MemoryLimit = 256 << 20

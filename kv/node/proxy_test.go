@@ -49,6 +49,7 @@ func startBodyLimitProxy(t *testing.T, network *simnet.Network, address, backend
 
 // Heartbeats get past a proxy's body limit, but a large entry does not. The status quotes the error.
 func TestStatusBehindABodyLimit(t *testing.T) {
+	testutil.SkipIfShort(t)
 	const (
 		limit = 64 << 10
 		page  = `unexpected HTTP status code received from server: 413 \(Request Entity Too Large\)`

@@ -21,6 +21,7 @@ import (
 
 // At a round trip of 1 ms, a get does not have to wait until the round of another client has ended.
 func TestReadsArePipelinedBetweenZones(t *testing.T) {
+	testutil.SkipIfShort(t)
 	latency := func(clients int) time.Duration {
 		return virtualLoad{
 			settings: "link-delay=500us",
@@ -92,6 +93,7 @@ func (c *virtualCluster) dropLeaderLinks(followers ...uint64) {
 var threeEndpoints = []string{hostOf(1) + ":1", hostOf(2) + ":1", hostOf(3) + ":1"}
 
 func TestReadsLeaveAPartitionedLeader(t *testing.T) {
+	testutil.SkipIfShort(t)
 	for _, mode := range []client.ReadMode{client.ReadLinearizable, client.ReadLease, client.ReadFollower} {
 		testutil.InVirtualTime(t, func(t *testing.T) {
 			c := startVirtualCluster(t, 3)
@@ -107,6 +109,7 @@ func TestReadsLeaveAPartitionedLeader(t *testing.T) {
 
 // A read that a follower rejects during the election must not go to the leader that has gone silent.
 func TestRejectedReadsAvoidASilentLeader(t *testing.T) {
+	testutil.SkipIfShort(t)
 	cfg := client.Config{
 		Endpoints: []string{threeEndpoints[1], threeEndpoints[0], threeEndpoints[2]},
 		Distance: func(address string) time.Duration {
@@ -142,6 +145,7 @@ func TestRejectedReadsAvoidASilentLeader(t *testing.T) {
 
 // Each outage of a link holds up follower reads for one election timeout, however long it lasts.
 func TestFollowerReadsWithAFlappingLink(t *testing.T) {
+	testutil.SkipIfShort(t)
 	testutil.InVirtualTime(t, func(t *testing.T) {
 		c := startVirtualCluster(t, 3)
 		stop := c.startReaders(t, client.Config{Endpoints: threeEndpoints}, client.ReadFollower)

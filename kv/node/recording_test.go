@@ -112,7 +112,7 @@ func TestRecordingOfAppends(t *testing.T) {
 	whole := shape{entries: 1, writes: 1}
 	const linger = " batching=linger linger=20ms"
 
-	for _, tt := range []struct {
+	for _, tt := range testutil.FewIfShort(t, []struct {
 		settings   string
 		puts, size int
 		want       []shape
@@ -130,7 +130,7 @@ func TestRecordingOfAppends(t *testing.T) {
 			{entries: 2, writes: 2, chunk: 1, chunks: 2}, {entries: 1, writes: 1, chunk: 2, chunks: 2},
 		}},
 		{"peer-transport=unary batching=none", 4, 3000, []shape{whole, {entries: 3, writes: 3}}},
-	} {
+	}) {
 		t.Run(tt.settings, func(t *testing.T) {
 			r := recordCluster(t, tt.settings, spacedPuts(tt.puts, tt.size))
 			for _, follower := range []uint64{2, 3} {

@@ -37,6 +37,7 @@ func TestFrozenNodeHoldsACallFor15Seconds(t *testing.T) {
 
 // A loop that waits takes no ticks, so it never finds that it has lost its quorum.
 func TestStalledAndIsolatedLeaderHoldsItsClients(t *testing.T) {
+	testutil.SkipIfShort(t)
 	for _, loop := range []string{"async", "blocking", "serial"} {
 		t.Run(loop, func(t *testing.T) {
 			testutil.InVirtualTime(t, func(t *testing.T) {

@@ -85,13 +85,14 @@ func (c *smallDiskCluster) requireCatchUp(t *testing.T) {
 
 // The follower is not low on space for its own store, but its WAL leaves too little for the leader's.
 func TestReturningFollowerMakesRoom(t *testing.T) {
+	testutil.SkipIfShort(t)
 	testutil.SkipIfRace(t, fillsADisk)
 	type variant struct{ stops, hasSpares bool }
-	for name, test := range testutil.OnlyIfShort(t, map[string]variant{
+	for name, test := range map[string]variant{
 		"partitioned":    {},
 		"stopped":        {stops: true},
 		"spare segments": {hasSpares: true},
-	}, "partitioned") {
+	} {
 		t.Run(name, func(t *testing.T) {
 			testutil.InVirtualTime(t, func(t *testing.T) {
 				c := startSmallDiskCluster(t, 3, 42<<20)
@@ -117,7 +118,8 @@ func TestReturningFollowerMakesRoom(t *testing.T) {
 }
 
 func TestSnapshotDoesNotFit(t *testing.T) {
-	for name, remedy := range testutil.OnlyIfShort(t, map[string]func(*testing.T, *smallDiskCluster){
+	testutil.SkipIfShort(t)
+	for name, remedy := range map[string]func(*testing.T, *smallDiskCluster){
 		"more space": func(_ *testing.T, c *smallDiskCluster) { c.disk.SetCapacity(0) },
 		"a restart with more space": func(t *testing.T, c *smallDiskCluster) {
 			stopNode(t, c.follower.Node)
@@ -136,7 +138,7 @@ func TestSnapshotDoesNotFit(t *testing.T) {
 			time.Sleep(time.Minute)
 			require.NoError(t, c.members[1].replica.HandOver(t.Context(), 1))
 		},
-	}, "deletes") {
+	} {
 		t.Run(name, func(t *testing.T) {
 			testutil.InVirtualTime(t, func(t *testing.T) {
 				c := startSmallDiskCluster(t, 2, 20<<20)

@@ -21,7 +21,7 @@ func TestRandomMistakes(t *testing.T) {
 	testutil.SkipIfRace(t, repeatsTheGuard)
 	count := 20
 	if testing.Short() {
-		count = 4
+		count = 1
 	}
 	var total splitCounts
 	ranAll := testutil.ForSeeds(t, testutil.SeedsFrom(1, count), 1000, func(t *testing.T, seed uint64) {

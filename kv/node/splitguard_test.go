@@ -176,6 +176,7 @@ func (r *run) problem(t *testing.T) string {
 func hex(clusterID uint64) string { return fmt.Sprintf("%016x", clusterID) }
 
 func TestCalledNodeFormsNoCluster(t *testing.T) {
+	testutil.SkipIfShort(t)
 	testutil.SkipIfRace(t, repeatsTheGuard)
 	for name, join := range map[string][]uint64{"alone": {2}, "with a new node that would bootstrap": {1, 2}} {
 		t.Run(name, func(t *testing.T) {
@@ -321,6 +322,7 @@ func TestClusterGrowsWithALongerJoin(t *testing.T) {
 
 // The node that started first cannot know of its mistake, but it has no quorum.
 func TestNodeWithoutQuorumExitsOnceJoinResponds(t *testing.T) {
+	testutil.SkipIfShort(t)
 	atSite(t, func(t *testing.T, s *site) {
 		all := []uint64{1, 2, 3}
 		s.form(elsewhere, all, all...)
@@ -338,6 +340,7 @@ func TestNodeWithoutQuorumExitsOnceJoinResponds(t *testing.T) {
 }
 
 func TestMembersRestartInAnyOrder(t *testing.T) {
+	testutil.SkipIfShort(t)
 	testutil.SkipIfRace(t, repeatsTheGuard)
 	for _, join := range [][]uint64{{1}, {1, 2, 3}} {
 		atSite(t, func(_ *testing.T, s *site) {
@@ -358,6 +361,7 @@ func TestMembersRestartInAnyOrder(t *testing.T) {
 // A list stays trusted after its nodes are gone, also one that replaced the first list. And a cluster that
 // appears at its addresses does not stop the members that are serving.
 func TestMembersOutliveTheirJoin(t *testing.T) {
+	testutil.SkipIfShort(t)
 	atSite(t, func(t *testing.T, s *site) {
 		id := s.form(home, []uint64{1}, 1, 2, 3, 4)
 		s.start(3, home, 2)
@@ -393,6 +397,7 @@ func TestMemberMovesWithItsJoin(t *testing.T) {
 
 // Nobody has called while the node formed its second cluster. The members of the first must outlast it.
 func TestSoleMemberGivesWayOnceItsFirstClusterReturns(t *testing.T) {
+	testutil.SkipIfShort(t)
 	testutil.SkipIfRace(t, repeatsTheGuard)
 	for _, fixedIDs := range []bool{false, true} {
 		atSite(t, func(t *testing.T, s *site) {
@@ -442,6 +447,7 @@ func TestSoleMemberThatGivesWayEndsItsStreams(t *testing.T) {
 
 // The member has no quorum, so it keeps asking its join, and may do so before the stray node has been called.
 func TestLoneMemberOutlastsAStrayNodeThatStartsLater(t *testing.T) {
+	testutil.SkipIfShort(t)
 	testutil.SkipIfRace(t, repeatsTheGuard)
 	for delay := time.Duration(0); delay < time.Second; delay += 250 * time.Millisecond {
 		atSite(t, func(t *testing.T, s *site) {

@@ -99,7 +99,7 @@ const onlyChecksMetrics = "it only checks metrics, and other tests of links and 
 // A variant that falls short of its ideal would lose a comparison through a fault of ours.
 func TestThroughputMatchesArithmetic(t *testing.T) {
 	testutil.SkipIfRace(t, onlyChecksMetrics)
-	for _, group := range []struct {
+	for _, group := range testutil.FewIfShort(t, []struct {
 		name  string
 		cases []arithmeticCase
 	}{
@@ -114,7 +114,7 @@ func TestThroughputMatchesArithmetic(t *testing.T) {
 		{name: "mixed sizes", cases: mixedSizeCases()},
 		{name: "reads", cases: readCases()},
 		{name: "interface", cases: interfaceCases()},
-	} {
+	}) {
 		for _, tt := range testutil.FewIfShort(t, group.cases) {
 			t.Run(group.name+"/"+tt.name, func(t *testing.T) {
 				for i, result := range tt.load.run(t) {
@@ -246,6 +246,7 @@ func adaptiveBatchingCases() []arithmeticCase {
 // all clients would take longer on this link than the fsync that it saves. The groups can take seconds
 // to even out, so the latency would not show whether the leader waits.
 func TestAdaptiveBatchingDoesNotWaitOnASlowLink(t *testing.T) {
+	testutil.SkipIfShort(t)
 	testutil.SkipIfRace(t, onlyChecksMetrics)
 	for _, size := range []int{3000, 4000} {
 		virtualLoad{

@@ -11,12 +11,13 @@ import (
 
 // The rates of the leader's busy times are the utilizations that follow from its links and its disk.
 func TestUtilizationMatchesArithmetic(t *testing.T) {
+	testutil.SkipIfShort(t)
 	const (
 		size   = 20_000 // slowLink transmits it in one linkRoundTrip
 		warmup = 100 * time.Millisecond
 		window = 500 * time.Millisecond
 	)
-	for name, tt := range testutil.OnlyIfShort(t, map[string]struct {
+	for name, tt := range map[string]struct {
 		settings        string
 		flow            flow
 		nic, link, disk float64
@@ -41,7 +42,7 @@ func TestUtilizationMatchesArithmetic(t *testing.T) {
 			flow:     flow{op: putOp(size), clients: 1},
 			link:     0.25,
 		},
-	}, "link and interface", "saturated disk") {
+	} {
 		t.Run(name, func(t *testing.T) {
 			var before, after map[string]uint64
 			load := virtualLoad{settings: tt.settings, flows: []flow{tt.flow}, warmup: warmup, duration: window}

@@ -115,6 +115,7 @@ func TestAdaptiveBatchingHoldsNothingBehindAStall(t *testing.T) {
 
 // The disk of the leader degrades while it is holding writes back.
 func TestAdaptiveBatchingDoesNotHideASlowDisk(t *testing.T) {
+	testutil.SkipIfShort(t)
 	testutil.SkipIfRace(t, onlyChecksTiming)
 	const ms, s = time.Millisecond, time.Second
 	for name, degraded := range map[string]time.Duration{"frozen": time.Hour, "slow": 300 * ms} {

@@ -185,6 +185,7 @@ func TestLeaderWithSlowerDiskHandsOver(t *testing.T) {
 }
 
 func TestLeaderStaysIfNoOtherWouldBeFaster(t *testing.T) {
+	testutil.SkipIfShort(t)
 	testutil.SkipIfRace(t, onlyChecksTiming)
 	const ms, s = time.Millisecond, time.Second
 	// The followers get one more fsync done than the leader before the disk freezes.
@@ -194,7 +195,7 @@ func TestLeaderStaysIfNoOtherWouldBeFaster(t *testing.T) {
 		}
 		return max(0, 10*s-at)
 	}
-	for name, load := range testutil.OnlyIfShort(t, map[string]diskLoad{
+	for name, load := range map[string]diskLoad{
 		"two slow nodes":      {fsync: steadyDisks(2*s, 2*s, 0)},
 		"slow followers":      {fsync: steadyDisks(0, 8*s, 8*s)},
 		"all slow":            {fsync: steadyDisks(2*s, 2*s, 2*s)},
@@ -205,7 +206,7 @@ func TestLeaderStaysIfNoOtherWouldBeFaster(t *testing.T) {
 		"rare stalls":         {fsync: firstDiskStalls(s, 10*s), delay: 20 * ms},
 		"distant followers":   {fsync: steadyDisks(0, 0, 0), delay: 300 * ms},
 		"shared disk freezes": {fsync: sharedFreeze, duration: 12 * s},
-	}, "all slow and busy", "slightly slower") {
+	} {
 		load.duration = cmp.Or(load.duration, time.Minute)
 		for _, load.loop = range []string{"async", "early-apply"} {
 			t.Run(name+"/"+load.loop, func(t *testing.T) { assert.Empty(t, load.run(t), "leader changes") })
@@ -300,6 +301,7 @@ func TestFrozenDiskGivesUpLeadershipThatCameBack(t *testing.T) {
 
 // Leadership comes back to node 1, whose disk then keeps stalling. The other disks have recovered.
 func TestStatusNamesTheDiskThatIsSlowNow(t *testing.T) {
+	testutil.SkipIfShort(t)
 	testutil.SkipIfRace(t, onlyChecksTiming)
 	const s = time.Second
 	stalls := slices.Clone(stallsInTurn)
@@ -330,6 +332,7 @@ func TestStatusNamesTheDiskThatIsSlowNow(t *testing.T) {
 }
 
 func TestStatusNamesFormerLeaderWhileItsDiskIsSlow(t *testing.T) {
+	testutil.SkipIfShort(t)
 	testutil.SkipIfRace(t, onlyChecksTiming)
 	const ms, s = time.Millisecond, time.Second
 	check := func(env *testCluster, at time.Duration) {
@@ -361,6 +364,7 @@ func TestIdleNodeReportsNoOldAppendLatency(t *testing.T) {
 
 // All disks freeze, and much later only the leader's does.
 func TestOldFreezeDoesNotDelayHandover(t *testing.T) {
+	testutil.SkipIfShort(t)
 	testutil.SkipIfRace(t, onlyChecksTiming)
 	const ms, s = time.Millisecond, time.Second
 	const frozenAt = 90 * s
@@ -368,10 +372,10 @@ func TestOldFreezeDoesNotDelayHandover(t *testing.T) {
 		stall{node: 1, until: 30*s + 200*ms}, stall{node: 2, until: 30 * s}, stall{node: 3, until: 30 * s},
 		stall{node: 1, from: frozenAt, until: time.Hour},
 	)
-	for name, isIdle := range testutil.OnlyIfShort(t, map[string]func(time.Duration) bool{
+	for name, isIdle := range map[string]func(time.Duration) bool{
 		"busy in between": nil,
 		"idle in between": func(at time.Duration) bool { return 30*s <= at && at < frozenAt },
-	}, "busy in between") {
+	} {
 		t.Run(name, func(t *testing.T) {
 			load := diskLoad{fsync: fsync, isIdle: isIdle, clients: 4, delay: 20 * ms, duration: frozenAt + 3*s}
 			changes := load.run(t)

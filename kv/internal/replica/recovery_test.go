@@ -68,6 +68,7 @@ func (c *slowCluster) abandonTransfers() {
 }
 
 func TestAbandonedTransfersBackOffUntilTheLoadEnds(t *testing.T) {
+	testutil.SkipIfShort(t)
 	testutil.SkipIfRace(t, onlyChecksTiming)
 	c := newSlowCluster(t, 5, 4, 5)
 	leader := c.lead.core
