@@ -13,6 +13,7 @@ import (
 )
 
 func TestReadsFollowTheNearestAvailableNode(t *testing.T) {
+	testutil.SkipIfShort(t)
 	const ms = time.Millisecond
 	testutil.InVirtualTime(t, func(t *testing.T) {
 		ctx := t.Context()

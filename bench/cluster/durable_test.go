@@ -68,6 +68,7 @@ func killAllRepeatedly(t *testing.T, batching, loop string, rounds int) {
 
 // A node that has lost its data directory is rejected, and a new node can take its place.
 func TestNodeWithLostDataIsReplaced(t *testing.T) {
+	testutil.SkipIfShort(t)
 	cfg := cluster.Config{Topology: cluster.MultiProcess, ServerBin: serverBin, Node: durableConfig("batched", 64<<20)}
 	c := clustertest.Start(t, cfg)
 	ctx := testutil.Context(t)

@@ -16,6 +16,7 @@ import (
 
 // Nodes 2 and 3 restart without node 1, so a put needs both of them and the links between them.
 func TestFaultsOutlastARestart(t *testing.T) {
+	testutil.SkipIfShort(t)
 	type change func(ctx context.Context, c *cluster.Cluster) error
 	partition := cluster.Faults{Partition: true}
 	cutOff := func(ctx context.Context, c *cluster.Cluster) error {
@@ -72,6 +73,7 @@ func TestFaultsOutlastARestart(t *testing.T) {
 }
 
 func TestChildProcessGetsItsFaultsAgain(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	c := clustertest.Start(t, cluster.Config{
 		Topology: cluster.MultiProcess, ServerBin: serverBin, Nodes: 2, Node: durableConfig("batched", 64<<20),

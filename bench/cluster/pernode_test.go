@@ -57,6 +57,7 @@ func linkDelays(t *testing.T, c *cluster.Cluster) string {
 }
 
 func TestPerNodeSettingsOutlastEvents(t *testing.T) {
+	testutil.SkipIfShort(t)
 	for name, cfg := range topologies() {
 		t.Run(name, func(t *testing.T) {
 			cfg.Node = node.Config{Storage: node.StorageWAL, Sync: "never", Linger: 2 * time.Millisecond}

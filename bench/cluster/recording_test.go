@@ -37,6 +37,7 @@ func TestRecordingInEachTopology(t *testing.T) {
 
 // The clock stands still while a simulated node works, but its recording shows the time that this takes.
 func TestRecordingIsCausalWithACPUAndARestart(t *testing.T) {
+	testutil.SkipIfShort(t)
 	testutil.InVirtualTime(t, func(t *testing.T) {
 		ctx := t.Context()
 		cfg := cluster.Config{Hardware: cluster.Hardware{Cores: 1}, Meter: simcpu.NewMeter(new(steadyProcess))}

@@ -21,6 +21,7 @@ import (
 // While the nodes are restarted one by one, no read and no write in a session fails, and every other
 // write is applied as often as its outcome says.
 func TestRollingRestart(t *testing.T) {
+	testutil.SkipIfShort(t)
 	cfg := cluster.Config{Node: node.DefaultConfig(), DataRoot: t.TempDir()}
 	cfg.Node.Storage = node.StorageWAL
 	c := clustertest.Start(t, cfg)

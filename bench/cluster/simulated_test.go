@@ -124,6 +124,7 @@ func TestSimulatedFsyncsFollowTheSeed(t *testing.T) {
 // Two nodes commit after the slower of two fsyncs. For independent log-normal ones with σ = 0.533, that takes
 // 2·Φ(σ/√2) = 1.29 times their mean, with a standard error of 3% for these puts.
 func TestSimulatedDisksAreIndependent(t *testing.T) {
+	testutil.SkipIfShort(t)
 	const puts = 250
 	total := 0.0
 	for _, latency := range timeSimulatedPuts(t, cluster.Config{Nodes: 2}, puts) {
@@ -200,6 +201,7 @@ func TestSimulatedCloseWhileNodesConnect(t *testing.T) {
 // A goroutine that waits while it holds a mutex makes this test hang. Its bubbles run in parallel,
 // because the runtime aborts if they share a channel or a timer, for example through a pool.
 func TestSimulatedFaults(t *testing.T) {
+	testutil.SkipIfShort(t)
 	for seed, settings := range []string{"peer-transport=unary chunking=paced", "peer-transport=stream"} {
 		t.Run(settings, func(t *testing.T) {
 			t.Parallel()

@@ -15,6 +15,7 @@ import (
 
 // A pause does not send the log's connection back to slow start, which would add six round trips (pitfall 30).
 func TestLargePutAfterAPause(t *testing.T) {
+	testutil.SkipIfShort(t)
 	const roundTrip, pause = 100 * time.Millisecond, 5 * time.Second
 	for name, tt := range map[string]struct {
 		settings   string

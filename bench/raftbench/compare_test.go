@@ -13,15 +13,16 @@ import (
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study"
 	"raftlab/bench/internal/testsupport/runtest"
+	"raftlab/internal/testutil"
 )
 
 func TestCompareEqualRuns(t *testing.T) {
-	for want, run := range map[string]*results.Run{
+	for want, run := range testutil.OnlyIfShort(t, map[string]*results.Run{
 		"target=etcd": runtest.Stores(),
 		"downtime":    runtest.Failover(),
 		"allocs/op":   runtest.Chunking(),
 		"codec=proto": runtest.Settings(),
-	} {
+	}, "target=etcd") {
 		t.Run(run.Experiment.Name, func(t *testing.T) {
 			t.Chdir(t.TempDir())
 			runtest.Save(t, "a", run)

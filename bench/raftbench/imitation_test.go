@@ -15,6 +15,7 @@ import (
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results/rundir"
 	"raftlab/bench/stores/openraft"
+	"raftlab/internal/testutil"
 )
 
 // calculate runs a command whose preset is an imitation, checks that it measures nothing, and returns its output.
@@ -47,7 +48,7 @@ func TestImitationsOnlyCalculate(t *testing.T) {
 	)
 	own := presetFile(t, "storage: wal\nraft-loop: serial\npacking: entry\n"+
 		"options: [{name: Batch, settings: [batch-count, append-count]}]")
-	for command, want := range map[string]string{
+	for command, want := range testutil.OnlyIfShort(t, map[string]string{
 		"run" + longLink: `^Limit at most ops/s max_payload_entries 15k 1 append of 300 writes`,
 		"run --explain --disk-delay 0" + longLink: `at most ops/s max_payload_entries 15k .* --explain`,
 		"run quick" + longLink:                    `max_payload_entries 15k .* run quick`,
@@ -62,7 +63,7 @@ func TestImitationsOnlyCalculate(t *testing.T) {
 		"run --max-regression 5%" + window: `window=2MB \S+window 247 .* --max-regression 5%`,
 
 		"run --preset " + own + slowDisk + " --set Batch=8": `at most ops/s Batch 800 8 writes per fsync`,
-	} {
+	}, "run"+longLink) {
 		args := strings.Fields(command)
 		output := calculate(t, args...)
 		assert.Regexp(t, want, strings.TrimSpace(unwrap(output)), command)
@@ -75,6 +76,7 @@ func TestImitationsOnlyCalculate(t *testing.T) {
 
 // 160 entries of 32 KiB are within max_payload_entries, but above gRPC's default limit.
 func TestImitationPrintsACommandThatMeasuresRaftkv(t *testing.T) {
+	testutil.SkipIfShort(t)
 	args := strings.Fields("run --topology simulated --cores 0 --preset openraft-0.9 --set max_payload_entries=200 " +
 		"--link-delay 1ms --value-size 32KiB --keys 160 --rate 20 --warmup 100ms -d 1s")
 	output := calculate(t, append(args, "--events", "join at 100ms")...)
@@ -88,6 +90,7 @@ func TestImitationPrintsACommandThatMeasuresRaftkv(t *testing.T) {
 
 // A setting of a preset is skipped if it has no effect, but a flag is then an error.
 func TestCommandForRaftkvHasTheSettingsOfTheImitation(t *testing.T) {
+	testutil.SkipIfShort(t)
 	loads := []string{
 		"--op get", "--storage memory", "--nodes 1", "--raft-loop async,serial", "--preset three-zones --explain",
 		"--chunking fragment --chunk-size 64KiB,1MiB", "--link-delay 1ms --vary tcp_wmem/tcp_rmem=1MiB,8MiB",
@@ -111,6 +114,7 @@ func TestCommandForRaftkvHasTheSettingsOfTheImitation(t *testing.T) {
 }
 
 func TestImitationPrintsACommandForItsRealTarget(t *testing.T) {
+	testutil.SkipIfShort(t)
 	const load = " --cores 0 --keys 2 --link-delay 1ms --disk-delay 5ms -c 2 -d 100ms --warmup 50ms --batching none"
 	output := calculate(t, strings.Fields("run --topology simulated --set MaxAppendEntries=8 --preset "+
 		savedPreset("hashicorp-raft")+load)...)

@@ -32,6 +32,7 @@ func simulateMetric(t *testing.T, metric, flags string) float64 {
 
 // In these loads, raftkv with the same limits would be up to five times as fast.
 func TestPresetsRunTheirLibraries(t *testing.T) {
+	testutil.SkipIfShort(t)
 	testutil.SkipIfRace(t, onlyChecksConclusions)
 	const load = " --keys 10 --disk-delay 10ms --link-delay 500us -c 256 -d 500ms --warmup 200ms"
 	const fsync = 0.010
@@ -41,9 +42,6 @@ func TestPresetsRunTheirLibraries(t *testing.T) {
 		"hashicorp-raft --set MaxAppendEntries=8":               8 / fsync,
 	}
 	for flags, want := range cases {
-		if testing.Short() && strings.Contains(flags, "64KiB") {
-			continue
-		}
 		assert.InEpsilon(t, want, simulateMetric(t, results.MetricThroughput, "--preset "+flags+load), 0.15, flags)
 
 		m := expandRequest(t, parseRequest(t, strings.Fields("--preset "+flags+load)...))
@@ -127,6 +125,7 @@ func TestErrorsOfLibraryPresets(t *testing.T) {
 }
 
 func TestErrorGivesTheFlagsThatMakeRaftkvResembleALibrary(t *testing.T) {
+	testutil.SkipIfShort(t)
 	for preset, loop := range map[string]string{"hashicorp-raft": "serial", "etcd-raft": "blocking", "etcd": "blocking"} {
 		for _, wanted := range []string{"--batching linger", "--batching none", "--chunking paced", "--raft-loop async"} {
 			loop := loop
@@ -149,6 +148,7 @@ func TestFileWithAnOptionGetsItsOwnError(t *testing.T) {
 }
 
 func TestBuiltInExperimentsFitALibrary(t *testing.T) {
+	testutil.SkipIfShort(t)
 	testutil.SkipIfRace(t, hasOneGoroutine)
 	for _, flags := range []string{
 		"chunk-size --preset etcd-raft", "chunk-size-short --preset hashicorp-raft", "message-limit --preset etcd-raft",
@@ -211,6 +211,7 @@ func TestOpenRaftPresetSaysWhenItsChunkSizeApplies(t *testing.T) {
 }
 
 func TestImitationsAcceptOtherFlags(t *testing.T) {
+	testutil.SkipIfShort(t)
 	testutil.SkipIfRace(t, hasOneGoroutine)
 	for _, preset := range []string{"openraft-0.9", "ratis"} {
 		for _, flags := range []string{

@@ -30,6 +30,7 @@ func runMake(t *testing.T, dir, stdin string, args ...string) string {
 // With build flags of its own, make would compile hundreds of packages that the README's go commands
 // then compile again.
 func TestMakeSharesTheBuildCache(t *testing.T) {
+	testutil.SkipIfShort(t)
 	const printFlags = "print-flags: ; @echo $$GOFLAGS$$CGO_ENABLED\n"
 	assert.Equal(t, "\n", runMake(t, "../..", printFlags, "-f", "Makefile", "-f", "-", "print-flags"))
 
@@ -72,6 +73,7 @@ func TestMakeVariablesHaveNoNumberSign(t *testing.T) {
 
 // make test-long finds its packages by their own files, so it would miss the tests that a shared helper skips.
 func TestOnlyTestsAskWhetherTheyAreShort(t *testing.T) {
+	testutil.SkipIfShort(t)
 	testutil.SkipIfRace(t, hasOneGoroutine)
 	const printPattern = "print-pattern: ; @printf %s '$(SHORTENED)'\n"
 	pattern := regexp.MustCompile(runMake(t, "../..", printPattern, "-f", "Makefile", "-f", "-", "print-pattern"))

@@ -68,7 +68,7 @@ func TestRefusalEndsWithTheNearestCommand(t *testing.T) {
 	testutil.SkipIfRace(t, hasOneGoroutine)
 	setEtcdInstalled(t, true)
 	const pause = "--events 'pause leader at 1s for 2s'"
-	for _, tt := range []struct{ flags, loss, want string }{
+	for _, tt := range testutil.FewIfShort(t, []struct{ flags, loss, want string }{
 		{"--preset etcd --conns 1 --explain", "drops --conns", "--preset etcd --explain"},
 		{"--rate 100 --think-time 1ms", "drops --think-time", "--rate 100"},
 		{"--disk-delay 1ms,5ms", "is", "--disk-delay 1ms,5ms --storage wal"},
@@ -89,7 +89,7 @@ func TestRefusalEndsWithTheNearestCommand(t *testing.T) {
 			"--preset etcd --backend-batch-interval 1s --disk-bandwidth 10MB/s", "drops --backend-batch-interval",
 			"--preset etcd --disk-bandwidth 10MB/s",
 		},
-	} {
+	}) {
 		err := refusalOf(t, argsOf(t, "raftbench run "+tt.flags))
 		require.Error(t, err, tt.flags)
 		if match := nearestCommand.FindStringSubmatch(err.Error()); assert.NotNil(t, match, err) {
@@ -119,6 +119,7 @@ func TestSomeRefusalsHaveNoCommand(t *testing.T) {
 
 // The store that fits depends on the machine, but none has 100 TiB.
 func TestRefusalForMemoryOffersAStoreThatFits(t *testing.T) {
+	testutil.SkipIfShort(t)
 	code, _, stderr := raftbench(t.Context(), "run", "--preset", "etcd-raft", "--value-size", "1MiB", "--keys", "1,100M")
 	assert.Equal(t, exitUsage, code)
 	match := nearestCommand.FindStringSubmatch(strings.TrimSpace(stderr))
@@ -157,7 +158,11 @@ func TestTheCommandOfEveryRefusalIsAccepted(t *testing.T) {
 	testutil.SkipIfRace(t, hasOneGoroutine)
 	setEtcdInstalled(t, true)
 	var refusals, commands int
-	ranAll := testutil.ForSeeds(t, testutil.SeedsFrom(1, 50), 500, func(t *testing.T, seed uint64) {
+	seeds := testutil.SeedsFrom(1, 50)
+	if testing.Short() {
+		seeds = seeds[:4]
+	}
+	ranAll := testutil.ForSeeds(t, seeds, 500, func(t *testing.T, seed uint64) {
 		args := firstCommands.Example(int(seed))
 		err := refusalOf(t, args)
 		if err == nil {
@@ -178,7 +183,7 @@ func TestTheCommandOfEveryRefusalIsAccepted(t *testing.T) {
 		isList := func(arg string) bool { return strings.Contains(arg, ",") }
 		assert.Equal(t, slices.ContainsFunc(args, isList), slices.ContainsFunc(next, isList), "%q became %q", args, next)
 	})
-	if ranAll {
+	if ranAll && !testing.Short() {
 		t.Logf("%d of %d refusals have a command", commands, refusals)
 		assert.Greater(t, commands, refusals*9/10)
 	}

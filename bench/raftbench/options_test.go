@@ -9,12 +9,13 @@ import (
 
 	"raftlab/bench/internal/command/resolve"
 	"raftlab/bench/internal/results/param"
+	"raftlab/internal/testutil"
 )
 
 func TestOptionsMoveTheirSettings(t *testing.T) {
 	hashicorp := savedPreset("hashicorp-raft")
 	own := presetFile(t, "options: [{name: batchKiB, settings: [batch-size, append-size], unit: KiB}]")
-	for _, tt := range []struct{ flags, name, settings string }{ // of the last variant
+	for _, tt := range testutil.FewIfShort(t, []struct{ flags, name, settings string }{ // of the last variant
 		{hashicorp + " --vary MaxAppendEntries=64,256", "MaxAppendEntries=256", "append-count=256 batch-count=256"},
 		{hashicorp + " --set MaxAppendEntries=8", "raftkv", "append-count=8 batch-count=8"},
 		{hashicorp + " --vary MaxAppendEntries@1=4,8", "MaxAppendEntries@1=8", "append-count@1=8 batch-count@1=8"},
@@ -39,7 +40,7 @@ func TestOptionsMoveTheirSettings(t *testing.T) {
 		{"ratis --vary raft.grpc.flow.control.window=512kb,4m", "raft.grpc.flow.control.window=4MB", "grpc-window=4MiB"},
 		{"ratis --link-delay 1ms --set tcp_wmem/tcp_rmem=4MB", "raftkv", "tcp-buffer=4MB"},
 		{own + " --vary batchKiB=64,1024", "batchKiB=1024", "append-size=1MiB batch-size=1MiB"},
-	} {
+	}) {
 		flags := tt.flags
 		r := parseRequest(t, strings.Fields("--topology simulated --preset "+flags)...)
 		assert.Equal(t, r, paste(t, r), flags)

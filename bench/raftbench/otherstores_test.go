@@ -7,13 +7,14 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"raftlab/bench/internal/testsupport/fakestore"
+	"raftlab/internal/testutil"
 )
 
 func TestCommandsWithAnotherStore(t *testing.T) {
 	type settings struct {
 		Sync bool `setting:"fsync" role:"guarantee" usage:"sync each write"`
 	}
-	for _, tt := range []struct {
+	for _, tt := range testutil.FewIfShort(t, []struct {
 		args string
 		code int
 		want string // a regular expression
@@ -32,7 +33,7 @@ func TestCommandsWithAnotherStore(t *testing.T) {
 		{args: "run --target store --explain", code: exitUsage, want: "the server of target=store runs only in real time"},
 		{args: "run --explain --preset " + presetFile(t, "target: store"), code: exitUsage, want: "only in real time"},
 		{args: "overview --target store", code: exitUsage, want: "target=store does not support "},
-	} {
+	}) {
 		var output strings.Builder
 		code := Run(t.Context(), strings.Fields("raftbench "+tt.args), &output, &output, fakestore.Stub("store", &settings{}))
 		assert.Equal(t, tt.code, code, tt.args)

@@ -21,6 +21,7 @@ import (
 	"raftlab/bench/internal/testsupport/fakestore"
 	"raftlab/bench/internal/testsupport/runtest"
 	"raftlab/bench/internal/testsupport/studytest"
+	"raftlab/internal/testutil"
 )
 
 // assertExitCode checks the exit code that an error, which may be nil, would result in.
@@ -212,7 +213,8 @@ func TestKeysThatDoNotFitStopTheCommand(t *testing.T) {
 // for a disk that has filled up during the run.
 func TestResultSurvivesFailedWrites(t *testing.T) {
 	const hlog = "histograms/v01-r1.hlog"
-	for _, file := range []string{rundir.RunFile, rundir.BatchesFile, rundir.ResultsFile, page.HTMLFile, hlog} {
+	files := []string{rundir.RunFile, rundir.BatchesFile, rundir.ResultsFile, page.HTMLFile, hlog}
+	for _, file := range testutil.FewIfShort(t, files) {
 		for _, repetitions := range []string{"1", "2"} {
 			t.Run(file+"/"+repetitions, func(t *testing.T) {
 				dir := newRunPath(t)

@@ -53,6 +53,7 @@ func TestPlainLoadPointsToExplain(t *testing.T) {
 }
 
 func TestFullLinkIsNotBlamedOnClients(t *testing.T) {
+	testutil.SkipIfShort(t)
 	testutil.SkipIfRace(t, onlyChecksConclusions)
 	args := strings.Fields("run --topology simulated --cores 0 --link-bandwidth 100kB/s --value-size 8KiB --rate 30 -c 4")
 	_, stdout, stderr := raftbench(t.Context(), append(args, "--out", filepath.Join(t.TempDir(), "run"))...)

@@ -47,6 +47,7 @@ func TestFlagsAdaptThePlainLoad(t *testing.T) {
 }
 
 func TestPlainLoadProfilesItsOnlyTrial(t *testing.T) {
+	testutil.SkipIfShort(t)
 	retry(t, func(try *attempt) { // a busy machine may complete no operation in so short a trial
 		out := newRunPath(t)
 		code, stdout, stderr := raftbench(t.Context(),
@@ -87,8 +88,9 @@ func TestPlainLoadPrintsItsStages(t *testing.T) {
 
 // The chosen kind of profile replaces the CPU profile, and the report names it and its file.
 func TestProfileKind(t *testing.T) {
+	testutil.SkipIfShort(t)
 	const lightLoad = "-d 300ms -c 4 --link-delay 1ms"
-	for _, test := range testutil.FewIfShort(t, []struct{ kind, args, file string }{
+	for _, test := range []struct{ kind, args, file string }{
 		{kind: "mutex", args: lightLoad, file: "pprof/process/mutex.pb.gz"},
 		{kind: "trace", args: lightLoad, file: "pprof/process/trace.out"},
 		{kind: "block", args: lightLoad, file: "pprof/process/block.pb.gz"},
@@ -97,7 +99,7 @@ func TestProfileKind(t *testing.T) {
 			args: "-d 100ms --repetitions 1 --vary link-delay@3=0,1ms --profile-variants all",
 			file: "pprof/v02-link-delay@3=1ms/process/block.pb.gz",
 		},
-	}) {
+	} {
 		retry(t, func(try *attempt) { // a busy machine may complete no operation in so short a trial
 			out := newRunPath(t)
 			args := strings.Fields("run --topology in-process --warmup 0s --profile-kind " + test.kind + " " + test.args)

@@ -63,8 +63,9 @@ func meaningOf(t *testing.T, args string) (meaning, []results.Preset) {
 }
 
 func TestBuiltInPresetsMeanTheirFlags(t *testing.T) {
+	testutil.SkipIfShort(t)
 	testutil.SkipIfRace(t, hasOneGoroutine)
-	for _, name := range testutil.FewIfShort(t, experiment.PresetNames()) {
+	for _, name := range experiment.PresetNames() {
 		preset, err := experiment.LoadPreset(name, withLibraries())
 		require.NoError(t, err)
 		assert.NotEmpty(t, preset.Description, name)
@@ -258,6 +259,7 @@ func TestClusterAppliesPresets(t *testing.T) {
 }
 
 func TestEveryFormatNamesPresets(t *testing.T) {
+	testutil.SkipIfShort(t)
 	file := presetFile(t, "# Our hosts.\n{topology: simulated, cores: 0, keys: 5, sync: never}")
 	const want = "Our hosts. Skipped sync=never: no effect without storage=wal."
 	for _, clients := range []string{"1", "1,2"} { // a plain load has its own layout

@@ -15,6 +15,7 @@ import (
 	"raftlab/bench/internal/driver/builtin"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/testsupport/studytest"
+	"raftlab/internal/testutil"
 )
 
 // withState is a backend whose nodes report their state through a wrapper.
@@ -45,7 +46,7 @@ func TestVerifyReportsTheReplicas(t *testing.T) {
 		}
 	}
 	const passed = "Replicas: 3 nodes have the same state hash."
-	for _, tt := range []struct {
+	for _, tt := range testutil.FewIfShort(t, []struct {
 		name, nodes string
 		wrap        func(driver.StateFunc) driver.StateFunc
 		code        int
@@ -58,7 +59,7 @@ func TestVerifyReportsTheReplicas(t *testing.T) {
 			name: "no hash", nodes: "3", wrap: func(driver.StateFunc) driver.StateFunc { return nil },
 			want: "not compared, because target=wrapped reports no state hash",
 		},
-	} {
+	}) {
 		t.Run(tt.name, func(t *testing.T) {
 			d := builtin.Raftkv()
 			d.Name = "wrapped"

@@ -108,7 +108,7 @@ func loadsToExplain(t *testing.T) []string {
 
 func TestTheHintToExplainKeepsTheLoad(t *testing.T) {
 	testutil.SkipIfRace(t, hasOneGoroutine)
-	for _, args := range loadsToExplain(t) {
+	for _, args := range testutil.FewIfShort(t, loadsToExplain(t)) {
 		load := parseRequest(t, strings.Fields(args)...)
 		hint, ok := resolve.Explanation(load, &expandRequest(t, load).Variants[0], withLibraries())
 		require.True(t, ok, args)
@@ -119,6 +119,7 @@ func TestTheHintToExplainKeepsTheLoad(t *testing.T) {
 
 // Whichever change --explain recommends, its command gives the settings that were measured.
 func TestTheCommandOfARemedyGivesItsSettings(t *testing.T) {
+	testutil.SkipIfShort(t)
 	testutil.SkipIfRace(t, "it only plans runs, in a single goroutine")
 	counters := map[string]uint64{} // the load has reached every limit
 	for _, s := range new(experiment.DefaultSettings(withLibraries())).All() {
@@ -126,7 +127,7 @@ func TestTheCommandOfARemedyGivesItsSettings(t *testing.T) {
 			counters[counter] = 1
 		}
 	}
-	for _, args := range testutil.FewIfShort(t, loadsToExplain(t)) {
+	for _, args := range loadsToExplain(t) {
 		r := parseRequest(t, strings.Fields(args+" --explain")...).Without("topology")
 		e, load, err := resolve.Request(r, withLibraries())
 		require.NoError(t, err, args)

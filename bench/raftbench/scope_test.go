@@ -27,6 +27,7 @@ import (
 // The two programs use each required library in their own code, not just in tests or through a
 // dependency.
 func TestRequiredLibrariesAreUsed(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	imports := programImports(t)
 	for _, library := range []string{

@@ -163,6 +163,7 @@ func readUncompressed(t *testing.T, path string) string {
 
 // The large numbers of a page are shared among its results, of which there may be more than fill a row.
 func TestReportHasRoomForFiveResults(t *testing.T) {
+	testutil.SkipIfShort(t)
 	testutil.SkipIfRace(t, onlyChecksConclusions)
 	args := strings.Fields("run --topology simulated --cores 0 -c 1 --keys 1 --link-delay 1ms,2ms,3ms,4ms,5ms " +
 		"--repetitions 1 -d 50ms --warmup 10ms --out " + newRunPath(t))

@@ -11,6 +11,7 @@ import (
 
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/study/all"
+	"raftlab/internal/testutil"
 )
 
 // spelling is a way to write a run: flags, and a built-in experiment or the body of a file.
@@ -40,6 +41,7 @@ func (s spelling) meaning(t *testing.T) map[string]any {
 }
 
 func TestOneLoadGivesOneReportHoweverItIsWritten(t *testing.T) {
+	testutil.SkipIfShort(t)
 	const (
 		measure  = " --warmup 1s -d 2s --repetitions 2"
 		compared = " --rate 500 --chunking fragment,paced"
@@ -119,6 +121,7 @@ func TestMixesKeepTheirNames(t *testing.T) {
 }
 
 func TestFilesWithOneVariantGetTheReportOfAPlainLoad(t *testing.T) {
+	testutil.SkipIfShort(t)
 	file := experimentFile(t, `
 name: prod
 fixed: {topology: simulated, cores: 0, link-delay: 20ms, storage: wal, clients: 8, keys: 4, value-size: '1:1+9:1'}

@@ -135,6 +135,7 @@ func TestStoredKilledRunKeepsItsTrials(t *testing.T) {
 }
 
 func TestRunsOfRelease11OpenWhole(t *testing.T) {
+	testutil.SkipIfShort(t)
 	testutil.SkipIfRace(t, hasOneGoroutine)
 	for _, dir := range chdirToRelease11(t) {
 		stored := readJSON[map[string]any](t, filepath.Join(dir, rundir.RunFile))
@@ -221,6 +222,7 @@ func TestCompareKnowsTheGuaranteesOfALibrary(t *testing.T) {
 
 // The fsyncs of release 0.11.0 were constant by default, and the commands of its runs must keep them so.
 func TestStoredRunKeepsItsConstantFsyncs(t *testing.T) {
+	testutil.SkipIfShort(t)
 	for _, dir := range chdirToRelease11(t) {
 		_, stdout, _ := raftbench(t.Context(), "report", dir, "--format", "markdown")
 		commands := regexp.MustCompile("`raftbench run .*`").FindAllString(stdout, -1)
@@ -245,6 +247,7 @@ func TestStoredRunKeepsItsConstantFsyncs(t *testing.T) {
 
 // Release 0.11.0 recorded such a trial without its bounds and its warning.
 func TestStoredRunGetsTheBoundsForAMissedSnapshot(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Chdir(t.TempDir())
 	code, _, stderr := raftbench(t.Context(), strings.Fields("run --topology simulated --cores 0 --nodes 1 --rate 400 "+
 		"--op mixed --read-ratio 0 --insert-ratio 0.5 --value-size 4KiB --keys 300 --storage wal --disk-delay 1ms "+
@@ -297,6 +300,7 @@ func assertKeepVerdicts(t *testing.T, names ...string) {
 }
 
 func TestCommandsOpenStoredRuns(t *testing.T) {
+	testutil.SkipIfShort(t)
 	runs := chdirToStoredFiles(t)
 	copies := t.TempDir()
 	require.NoError(t, os.CopyFS(filepath.Join(copies, runsRoot), os.DirFS(runsRoot)))

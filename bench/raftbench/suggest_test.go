@@ -8,6 +8,7 @@ import (
 
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/stores/etcdraft"
+	"raftlab/internal/testutil"
 	"raftlab/kv/setting"
 )
 
@@ -17,7 +18,7 @@ func TestNamesFromOtherSoftware(t *testing.T) {
 		linkDelay  = "--link-delay?); --link-delay is the emulated one-way network latency to each peer, which is half"
 		appendSize = "--append-size?); --append-size is the maximum total size of the entries in one Raft append"
 	)
-	for name, want := range map[string]string{
+	for name, want := range testutil.OnlyIfShort(t, map[string]string{
 		"rtt":               linkDelay,
 		"rtt@3":             linkDelay,
 		"fsync":             "--disk-delay or --sync?); --disk-delay is the emulated disk latency",
@@ -26,7 +27,7 @@ func TestNamesFromOtherSoftware(t *testing.T) {
 		"MaxSizePerMsg":     appendSize,
 		"max_recv_msg_size": "--max-message-size or --max-request-size?)",
 		"packet-loss":       "--link-loss?)",
-	} {
+	}, "rtt") {
 		want = "(did you mean " + want
 		_, isOption := setting.Lookup(etcdraft.System().Settings, name)
 		isOption = isOption || name == "election-timeout" // an option of a library is a flag too, which needs its target
@@ -62,6 +63,7 @@ func TestHabitsFromOtherLoadGenerators(t *testing.T) {
 }
 
 func TestEveryMappedOptionSuggestsItsSetting(t *testing.T) {
+	testutil.SkipIfShort(t)
 	options := 0
 	for _, s := range new(experiment.DefaultSettings(experiment.NewRegistry())).All() {
 		source, _, _ := strings.Cut(s.Source, " (")

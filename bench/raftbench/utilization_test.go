@@ -11,6 +11,7 @@ import (
 
 // A trial has the utilization of exactly the resources that its nodes have.
 func TestTrialsRecordUtilization(t *testing.T) {
+	testutil.SkipIfShort(t)
 	for name, tt := range map[string]struct {
 		variants string
 		isSliced bool
@@ -29,7 +30,6 @@ func TestTrialsRecordUtilization(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var flags []string
 			if tt.isSliced {
-				testutil.SkipIfShort(t)
 				flags = append(flags, useBuiltServer())
 			}
 			retry(t, func(try *attempt) { // a busy machine may complete no operation in so short a trial

@@ -114,6 +114,7 @@ func sleepUnder(mu *sync.Mutex) {
 }
 
 func TestBubbleThatCannotFinishEndsWithItsStacks(t *testing.T) {
+	testutil.SkipIfShort(t)
 	for behavior, want := range map[string]string{
 		"sleep under a mutex": `waits for a mutex in lab_test.sleepUnder \(child_test.go:\d+\).*held across Sleep in`,
 		"spin":                "stood still because a goroutine never stops computing in lab_test.behave",

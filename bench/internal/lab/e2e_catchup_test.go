@@ -67,11 +67,12 @@ func TestTrialOutlastsItsCatchUp(t *testing.T) {
 }
 
 func TestUtilizationIsThatOfTheCatchUp(t *testing.T) {
+	testutil.SkipIfShort(t)
 	const data = "value-size: 100kB, keys: 10, rate: 1, arrivals: even, "
-	for fixed, want := range testutil.OnlyIfShort(t, map[string]string{
+	for fixed, want := range map[string]string{
 		"link-bandwidth: 10Mbit/s, events: join at 1s":     "link 1→4",
 		"nic-bandwidth: 10Mbit/s, events: reconnect at 1s": "nic of node 1",
-	}, "link-bandwidth: 10Mbit/s, events: join at 1s") {
+	} {
 		summary := runtest.Summarize(simulateEvents(t, data+fixed, "", true))
 		utilization := tables.Resources(&summary.Variants[0]).Items[0]
 		assert.Regexp(t, "^"+want+" ([7-9].|100)% during the catch-up$", utilization.Value)
@@ -79,6 +80,7 @@ func TestUtilizationIsThatOfTheCatchUp(t *testing.T) {
 }
 
 func TestInterruptedCatchUpLastsUntilTheNodeHasCaughtUp(t *testing.T) {
+	testutil.SkipIfShort(t)
 	const events = "partition 3 at 1s for 1s; partition 3 at 2020ms for 1s"
 	trial := simulateEvents(t, "link-delay: 20ms, rate: 20, keys: 10, events: "+events, "", true).Trials[0]
 	assert.Empty(t, trial.CensoredMetrics)
@@ -89,14 +91,15 @@ func TestInterruptedCatchUpLastsUntilTheNodeHasCaughtUp(t *testing.T) {
 
 // What the cluster does with an event is a result, even if it fails or takes until after the window.
 func TestFailedAndLateEventsCount(t *testing.T) {
+	testutil.SkipIfShort(t)
 	const noQuorum = "kill 2 at 1s; kill 3 at 1s; "
 	const slowSuccessor = "kill 3 at 0s; stall-disk 2 at 500ms for 2s; transfer-leadership at 1s; "
-	for _, tt := range testutil.FewIfShort(t, []struct{ events, want string }{
+	for _, tt := range []struct{ events, want string }{
 		{events: slowSuccessor + "transfer-leadership at 4500ms", want: "1 of 2 leadership transfers failed"},
 		{events: noQuorum + "join at 2s", want: "1 of 1 join failed"},
 		{events: "transfer-leadership at 4990ms"},
 		{events: "kill 3 at 1s; restart killed at 4990ms"},
-	}) {
+	} {
 		const fixed = "link-delay: 20ms, storage: wal, disk-delay: 20ms, rate: 10, arrivals: even, keys: 10, events: "
 		warnings := runtest.Summarize(simulateEvents(t, fixed+tt.events, "", true)).Warnings
 		assert.Equal(t, tt.want != "", warnings.Has(warning.EventsFailed), tt.events)
@@ -105,6 +108,7 @@ func TestFailedAndLateEventsCount(t *testing.T) {
 }
 
 func TestSourceOfACatchUp(t *testing.T) {
+	testutil.SkipIfShort(t)
 	const fixed = "link-delay: 5ms, rate: 10, keys: 100, value-size: 10kB, events: reconnect at 100ms, log-retention: "
 	for retention, want := range map[string]results.CatchUpSource{
 		"64MiB": results.FromLog,
@@ -129,6 +133,7 @@ func TestAllNodesCatchUpAfterAllHaveRestarted(t *testing.T) {
 }
 
 func TestOnlyAKilledLeaderCausesDowntime(t *testing.T) {
+	testutil.SkipIfShort(t)
 	const vary = "vary: {events: [kill follower at 1s, kill leader at 1s]}"
 	run := simulateEvents(t, "link-delay: 1ms, rate: 50, keys: 10", vary, true)
 	summary := runtest.Summarize(run)

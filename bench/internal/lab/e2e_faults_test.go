@@ -125,6 +125,7 @@ func succeeded(t *results.Trial) bool {
 // A trial with a remote load generator has the same metrics and checks as one with a local load
 // generator, even if the cluster uses TLS.
 func TestRemoteGenerator(t *testing.T) {
+	testutil.SkipIfShort(t)
 	addr := startGenerator(t, "127.0.0.1:0").Addr
 	run := execute(t, `
 name: x

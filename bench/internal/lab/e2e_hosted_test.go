@@ -309,6 +309,7 @@ func TestReplicasWithoutAHashAreNotCompared(t *testing.T) {
 }
 
 func TestNodesThatIgnoreTheEmulatedDiskFail(t *testing.T) {
+	testutil.SkipIfShort(t)
 	useHostedTargets(t)
 	trial, _ := measureBug(t, "simulated", "no-sync", "")
 	assert.Equal(t, results.OutcomeFailed, trial.Outcome)
@@ -348,6 +349,7 @@ func TestPutsThatAreNotDurable(t *testing.T) {
 }
 
 func TestStallAfterARestartQuotesWhatFollowedIt(t *testing.T) {
+	testutil.SkipIfShort(t)
 	useHostedTargets(t)
 	trial, log := measureBug(t, "simulated", "deaf", ", events: kill 3 at 10ms; restart killed at 250ms")
 	assert.Contains(t, log, "node 3 is silent")
@@ -369,12 +371,13 @@ func TestLoadDoesNotWaitForFsyncsThatNeverCome(t *testing.T) {
 
 // A catch-up that takes no virtual time has no utilization, and a follower that has missed nothing has no catch-up.
 func TestFollowerThatMissedNothingWasNotBehind(t *testing.T) {
+	testutil.SkipIfShort(t)
 	useHostedTargets(t)
 	const events = "events: partition follower at 50ms for 100ms, op: get, rate: 100, "
-	for _, settings := range testutil.FewIfShort(t, []string{
+	for _, settings := range []string{
 		"target: toy, topology: simulated", "target: toy, topology: simulated, cores: 0", "target: toy, topology: in-process",
 		"topology: simulated, cores: 0, read: stale",
-	}) {
+	} {
 		run, _, err := tryExecute(t, hostedExperiment(events+settings, ""), func(*options) {})
 		require.NoError(t, err, settings)
 		trial := run.Trials[0]

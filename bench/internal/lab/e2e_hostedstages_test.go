@@ -64,6 +64,7 @@ func TestSlowFsyncOfHostedNodesIsNoQueue(t *testing.T) {
 }
 
 func TestFaultsAndLossesLeaveHostedNodesWithoutStages(t *testing.T) {
+	testutil.SkipIfShort(t)
 	for _, fixed := range []string{"events: slow leader by 100ms at 1s for 500ms", "link-loss: 0.05"} {
 		_, text := simulateHosted(t, "target: toy, clients: 1, link-delay: 5ms, "+fixed)
 		assert.Empty(t, text, fixed)

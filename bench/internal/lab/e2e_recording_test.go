@@ -41,6 +41,7 @@ func record(t *testing.T, settings string) (*recording.Recording, *report.Report
 }
 
 func TestRecordingMatchesArithmetic(t *testing.T) {
+	testutil.SkipIfShort(t)
 	const linkDelay, diskDelay = 10 * time.Millisecond, 30 * time.Millisecond
 	const hopJitter = simnet.MeanHopDelay - simnet.MinHopDelay // a link-delay is the mean
 	rec, r := record(t, "clients: 1, value-size: 1MiB, chunk-size: 256KiB, link-delay: 10ms, "+
@@ -96,9 +97,10 @@ func stepsOf(d *chart.Sequence) (labels []string) {
 }
 
 func TestDiagramFollowsARequestAmongOthers(t *testing.T) {
+	testutil.SkipIfShort(t)
 	const wal, far = "clients: 16, storage: wal, disk-delay: 10ms, link-delay: 1ms, ", "clients: 4, link-delay: 5ms, "
 	const early = wal + "raft-loop: early-apply, disk-delay@1: 25ms"
-	for settings, want := range testutil.OnlyIfShort(t, map[string]string{
+	for settings, want := range map[string]string{
 		wal + "raft-loop: serial":       `fsync on the leader; replication: append to .*fsync on node .; replication`,
 		wal + "calls: batched":          `append to node .; .*fsync on node .; replication: acknowledgment`,
 		far + "op: rmw":                 `^client and RPC, or the get[^;]*; replication: append to node .; replication`,
@@ -108,7 +110,7 @@ func TestDiagramFollowsARequestAmongOthers(t *testing.T) {
 
 		early:                         `fsync on node .; replication: acknowledgment$`,
 		early + ", log-retention: 1B": `fsync on node .; .*fsync on the leader$`,
-	}, wal+"raft-loop: serial") {
+	} {
 		_, r := record(t, settings)
 		assert.Regexp(t, want, strings.Join(stepsOf(plot.SequenceDiagrams(r)[0]), "; "), settings)
 	}
@@ -130,6 +132,7 @@ func TestRecordingShowsAFailoverAndARestart(t *testing.T) {
 }
 
 func TestRecordingShowsTheSnapshotOfAJoiningNode(t *testing.T) {
+	testutil.SkipIfShort(t)
 	rec, _ := record(t, "rate: 100, value-size: 16KiB, log-retention: 16KiB, link-delay: 1ms, events: join at 100ms")
 	assert.NotEmpty(t, rec.Requests)
 	assert.True(t, slices.ContainsFunc(rec.Messages, func(m recording.Message) bool {

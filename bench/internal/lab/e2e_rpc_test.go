@@ -14,11 +14,12 @@ import (
 
 // The link carries 1 kB per millisecond, and the store holds 10 values of 20 kB.
 func TestLongestRPCMatchesArithmetic(t *testing.T) {
+	testutil.SkipIfShort(t)
 	const (
 		roundTrip = 2 * time.Millisecond
 		join      = "op: get, events: join at 100ms, "
 	)
-	for name, tt := range testutil.OnlyIfShort(t, map[string]struct {
+	for name, tt := range map[string]struct {
 		settings  string
 		kilobytes int // in the largest RPC
 		isCutOff  bool
@@ -31,7 +32,7 @@ func TestLongestRPCMatchesArithmetic(t *testing.T) {
 		"a snapshot chunk": {settings: join + "log-retention: 64KiB, chunk-size: 150kB", kilobytes: 150},
 		// Only 150 ms of the window are left for the join and the whole store.
 		"cut off": {settings: "op: get, events: join at 850ms", kilobytes: 150, isCutOff: true},
-	}, "a chunk") {
+	} {
 		t.Run(name, func(t *testing.T) {
 			run := execute(t, fmt.Sprintf(`
 name: x

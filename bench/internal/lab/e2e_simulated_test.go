@@ -90,6 +90,7 @@ measure: {warmup: 300ms, duration: 2500ms, repetitions: 4}`, nil)
 
 // The figures depend on the machine, so this only checks that they exist and that the clock never stops.
 func TestSimulatedNodesAreChargedWithTLSAndAWAL(t *testing.T) {
+	testutil.SkipIfShort(t)
 	run, _, err := tryExecute(t, `
 fixed: {topology: simulated, cores@3: 0, tls: on, storage: wal, link-delay: 5ms, clients: 2, keys: 4}
 measure: {warmup: 100ms, duration: 500ms, repetitions: 1}`, nil)
@@ -123,18 +124,19 @@ measure: {warmup: 100ms, duration: 2s, repetitions: 1}`, func(*options) {})
 }
 
 func TestClientDelaysMatchArithmetic(t *testing.T) {
+	testutil.SkipIfShort(t)
 	// The clients are next to node 3, and the leader has a quorum in its own region.
 	const reads = "link-delay@3: 15ms, client-delay@1+2: 15ms, op: get, read: "
 	// The clients are next to the first leader, which has only one possible successor.
 	const puts = "nodes: 2, link-delay: 25ms, client-delay@2: 45ms"
-	for settings, wantMillis := range testutil.OnlyIfShort(t, map[string]float64{
+	for settings, wantMillis := range map[string]float64{
 		puts: 2 * 25,
 		puts + ", events: transfer-leadership at 100ms": 2*45 + 2*25,
 
 		reads + "linearizable": 30,
 		reads + "follower":     30,
 		reads + "stale":        0,
-	}, reads+"follower") {
+	} {
 		run, _, err := tryExecute(t, `
 fixed: {topology: simulated, cores: 0, keys: 8, rate: 20, arrivals: even, `+settings+`}
 measure: {warmup: 1s, duration: 3s, repetitions: 1}`, func(*options) {})
@@ -148,6 +150,7 @@ measure: {warmup: 1s, duration: 3s, repetitions: 1}`, func(*options) {})
 }
 
 func TestWritesPerFsyncMatchArithmetic(t *testing.T) {
+	testutil.SkipIfShort(t)
 	run, _, err := tryExecute(t, `
 fixed: {topology: simulated, cores: 0, storage: wal, keys: 8, clients: 4, link-delay: 2ms,
   batching: linger, linger: 100ms, batch-count: 4}
@@ -164,6 +167,7 @@ measure: {warmup: 100ms, duration: 1s, repetitions: 1}`, func(*options) {})
 
 // The leader syncs each write, whereas its followers sync several at once.
 func TestWritesPerFsyncPredictTheThroughput(t *testing.T) {
+	testutil.SkipIfShort(t)
 	run, _, err := tryExecute(t, `
 fixed: {topology: simulated, cores: 0, storage: wal, keys: 8, clients: 16, link-delay: 25ms, disk-delay: 10ms,
   raft-loop: serial, batching: none, inflight-messages: 1}
@@ -174,6 +178,7 @@ measure: {warmup: 500ms, duration: 1s, repetitions: 1}`, func(*options) {})
 }
 
 func TestRealTrialHasNoSimulationBesideIt(t *testing.T) {
+	testutil.SkipIfShort(t)
 	run, _, err := tryExecute(t, `
 fixed: {rate: 100, clients: 2, cores: 0}
 vary: {topology: [in-process, simulated]}
@@ -189,6 +194,7 @@ measure: {warmup: 0s, duration: 100ms, repetitions: 2}`, func(o *options) {
 }
 
 func TestSimulatedGateHasEqualLengths(t *testing.T) {
+	testutil.SkipIfShort(t)
 	run, _, err := tryExecute(t, `
 fixed: {topology: simulated, cores: 0, clients: 1}
 vary: {link-delay: [10ms, 20ms]}
@@ -209,6 +215,7 @@ measure: {warmup: 100ms, duration: 50ms, repetitions: 1}`, func(o *options) {
 }
 
 func TestInterruptEndsAllSimulations(t *testing.T) {
+	testutil.SkipIfShort(t)
 	for isPlain, wantTrials := range map[bool]int{false: 0, true: 1} {
 		t.Run(fmt.Sprint("plain=", isPlain), func(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
@@ -236,6 +243,7 @@ measure: {warmup: 0s, duration: 1h, interval: 100ms, repetitions: 2}`, func(o *o
 }
 
 func TestSimulatedVariantsShareTheRequestsOfARepetition(t *testing.T) {
+	testutil.SkipIfShort(t)
 	run, _, err := tryExecute(t, `
 fixed: {topology: simulated, cores: 0, rate: 200, clients: 16, op: mixed, keys: 16}
 vary: {link-delay: [1ms, 10ms]}
@@ -252,6 +260,7 @@ measure: {warmup: 0s, duration: 300ms, repetitions: 2}`, nil)
 }
 
 func TestRunEndsWithTheStacksOfABrokenSimulation(t *testing.T) {
+	testutil.SkipIfShort(t)
 	testutil.SkipWithoutProc(t)
 	var path string
 	_, _, err := tryExecute(t, `
@@ -282,7 +291,8 @@ measure: {duration: 1h, repetitions: 1}`, func(o *options) {
 // The leader abandons each transfer, so the node installs no snapshot under load. At the lower rate,
 // the trial does not wait for the last one either.
 func TestNodeThatIsSlowerThanTheWritesDoesNotCatchUp(t *testing.T) {
-	for _, rate := range testutil.FewIfShort(t, []string{"50kB/s", "1KiB/s"}) {
+	testutil.SkipIfShort(t)
+	for _, rate := range []string{"50kB/s", "1KiB/s"} {
 		run, _, err := tryExecute(t, fmt.Sprintf(`
 fixed: {topology: simulated, cores: 0, nodes: 1, rate: 50, clients: 4, keys: 40, value-size: 4KiB, log-retention: 8KiB,
   chunk-size: 8KiB, snapshot-rate: %s, events: join at 1ms}
@@ -307,6 +317,7 @@ measure: {warmup: 300ms, duration: 500ms, repetitions: 1}`, func(o *options) {
 }
 
 func TestPreloadSucceedsWhereTheLoadCanRun(t *testing.T) {
+	testutil.SkipIfShort(t)
 	run := execute(t, `
 name: x
 fixed: {topology: simulated, cores: 0, rate: 1, arrivals: even}

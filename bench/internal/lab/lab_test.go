@@ -90,6 +90,7 @@ func (s *delayingStore) Put(ctx context.Context, key, value []byte) error {
 // Slow operations get fewer slices rather than shorter ones, so an interleaved trial outlasts its window
 // only by the few slices that it cannot do without.
 func TestSlowOperationsKeepToTheWindow(t *testing.T) {
+	testutil.SkipIfShort(t)
 	const window = 2 * time.Second
 	for _, slicing := range []Slicing{Long, Short} {
 		for _, latency := range []time.Duration{20 * time.Millisecond, 300 * time.Millisecond, 900 * time.Millisecond} {

@@ -37,6 +37,7 @@ func (q *queue) serve(due, service time.Duration) (response time.Duration) {
 }
 
 func TestOverloadFollowsTheUtilization(t *testing.T) {
+	testutil.SkipIfShort(t)
 	testutil.SkipIfRace(t, onlyChecksFigures)
 	const seeds = 300
 	for _, tt := range []struct {

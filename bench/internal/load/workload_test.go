@@ -150,6 +150,7 @@ func TestTextValues(t *testing.T) {
 
 // TestValueCompressibility compresses messages of many values as gRPC does between nodes.
 func TestValueCompressibility(t *testing.T) {
+	testutil.SkipIfShort(t)
 	testutil.SkipIfRace(t, "it has a single goroutine")
 	transport.RegisterCompressors() // registers the compressors
 	for _, name := range []string{"gzip", "zstd"} {

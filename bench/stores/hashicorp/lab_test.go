@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/raftbench"
+	"raftlab/internal/testutil"
 )
 
 func TestMain(m *testing.M) {
@@ -73,6 +74,7 @@ func (r labRun) requireVerified(t *testing.T) {
 // The log is so short that a node needs a snapshot after each outage. In real time it is longer, because it must
 // outlast the transfer of a snapshot on a busy machine, and the load goes on until the nodes have recovered.
 func TestCorrectUnderFaults(t *testing.T) {
+	testutil.SkipIfShort(t)
 	const (
 		load = "--verify --link-delay 1ms --disk-delay 1ms --op mixed --rate 200 --keys 20" +
 			" --set HeartbeatTimeout=300ms --set SnapshotInterval=100ms --set SnapshotThreshold=10 "
@@ -92,9 +94,6 @@ func TestCorrectUnderFaults(t *testing.T) {
 			assert.Contains(t, string(run.read(t, "logs/v01-r1.log")), "Installed remote snapshot")
 		})
 		t.Run(name+" in real time", func(t *testing.T) {
-			if testing.Short() {
-				t.Skip("it takes 13 seconds")
-			}
 			runLab(t, realTime+load+settings, "--events", events).requireVerified(t)
 		})
 	}
@@ -102,6 +101,7 @@ func TestCorrectUnderFaults(t *testing.T) {
 
 // Too many calls of VerifyLeader during an fsync would stop the virtual clock.
 func TestManyGetsBesidePuts(t *testing.T) {
+	testutil.SkipIfShort(t)
 	const load = "--verify --link-delay 5ms --disk-delay 20ms --op mixed --read-ratio 0.9 -c 512 --keys 1000 -d 1s"
 	simulate(t, load).requireVerified(t)
 }
@@ -134,6 +134,7 @@ func TestMaxMessageSize(t *testing.T) {
 
 // An append needs a second on this link.
 func TestTimeoutEndsSlowAppends(t *testing.T) {
+	testutil.SkipIfShort(t)
 	const load = "--disk-delay 1ms --link-bandwidth 100KB/s --value-size 100KB -c 1 --keys 1 -d 5s" +
 		" --set HeartbeatTimeout=10s --set Timeout="
 	assert.Positive(t, simulate(t, load+"2s").metric(t, "ops/s"))

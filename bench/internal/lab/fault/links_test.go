@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/driver"
+	"raftlab/internal/testutil"
 )
 
 // cutLinks lists the partitioned links, and checks that both directions agree.
@@ -27,6 +28,7 @@ func (s simulation) cutLinks(t *testing.T) string {
 }
 
 func TestLinksHealIndependently(t *testing.T) {
+	testutil.SkipIfShort(t)
 	const first, second = " at 0s for 200ms; ", " at 100ms for 200ms"
 	for script, want := range map[string][4]string{ // after 50, 150, 250 and 350 ms
 		"partition 2" + first + "partition 3" + second:                  {"1-2 2-3", "1-2 1-3 2-3", "1-3 2-3"},
@@ -64,13 +66,13 @@ func TestLongestDelayPrevails(t *testing.T) {
 }
 
 func TestOnlyANodeThatLostTheLeaderCatchesUp(t *testing.T) {
-	for script, want := range map[string]string{
+	for script, want := range testutil.OnlyIfShort(t, map[string]string{
 		"partition leader from follower at 0s for 3s":               "node 2 from 3 s",
 		"partition 3 from leader at 0s for 1s":                      "node 3 from 1 s",
 		"partition 2 from 3 at 0s for 1s":                           "",
 		"partition 2 at 0s for 1s; partition 2 from 3 at 0s for 2s": "node 2 from 1 s",
 		"partition 2 at 0s for 1s; partition 2 from 1 at 0s for 2s": "node 2 from 2 s",
-	} {
+	}, "partition leader from follower at 0s for 3s") {
 		simulate(t, script, func(t *testing.T, s simulation) {
 			s.finish(t)
 			var got []string

@@ -75,7 +75,8 @@ func timeOf(t *testing.T, events []results.Event, text string) float64 {
 const lookupTime = 0.005
 
 func TestNoEventDelaysAnother(t *testing.T) {
-	for name, tt := range testutil.OnlyIfShort(t, map[string]struct {
+	testutil.SkipIfShort(t)
+	for name, tt := range map[string]struct {
 		script  string
 		want    map[string]float64 // seconds, by a part of the description
 		mayPoll string             // an event that races with the one that it needs, and may be one poll late
@@ -103,7 +104,7 @@ func TestNoEventDelaysAnother(t *testing.T) {
 			want:    map[string]float64{"restarted": 0.1, "increased": 0.1},
 			mayPoll: "increased",
 		},
-	}, "a transfer waits for a leader") {
+	} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, tt.script, func(t *testing.T, s simulation) {
 				events := s.finish(t)
@@ -166,7 +167,7 @@ func TestPartitionIncludesNodesThatStartDuringIt(t *testing.T) {
 }
 
 func TestFollowerPrefersAHealthyOne(t *testing.T) {
-	for script, want := range map[string]string{
+	for script, want := range testutil.OnlyIfShort(t, map[string]string{
 		"partition follower at 0s for 20ms; kill follower at 10ms; restart killed at 30ms": "partition 2, kill 3, restart 3",
 		"slow follower by 1ms at 0s for 20ms; kill follower at 0s":                         "slow 2, kill 3",
 		"stall-disk 2 at 0s for 20ms; partition follower at 10ms for 20ms":                 "stall-disk 2, partition 3",
@@ -174,7 +175,7 @@ func TestFollowerPrefersAHealthyOne(t *testing.T) {
 		"partition 2 at 0s for 10ms; kill follower at 11ms":                                "partition 2, kill 2",
 		"partition 2 at 0s for 20ms; transfer-leadership at 0s; kill leader at 15ms":       "partition 2, kill 3",
 		"join at 0s; kill 3 at 20ms; partition 2 at 20ms for 1s; kill follower at 30ms":    "kill 3, partition 2, kill 2",
-	} {
+	}, "partition follower at 0s for 20ms; kill follower at 10ms; restart killed at 30ms") {
 		simulate(t, script, func(t *testing.T, s simulation) {
 			time.Sleep(100 * time.Millisecond)
 			s.endWindow()

@@ -377,6 +377,7 @@ func TestFlagWithUsualValueIsNotUndone(t *testing.T) {
 
 // A report could not name such a change.
 func TestRunWithoutValuesOfChangeIsInvalid(t *testing.T) {
+	testutil.SkipIfShort(t)
 	for name, edit := range map[string]func(*results.Run){
 		"config": func(r *results.Run) { r.Variants[0].Config = nil },
 		"params": func(r *results.Run) { r.Variants[1].Params = nil },

@@ -11,6 +11,7 @@ import (
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/eventscript"
 	"raftlab/bench/internal/testsupport/labtest"
+	"raftlab/internal/testutil"
 )
 
 // triedBy returns the changes that a screening tries if complete gives each trial its result.
@@ -97,6 +98,7 @@ func TestFaultWithoutARuleIsScreenedAsUsual(t *testing.T) {
 }
 
 func TestTimeoutGrowsWhileItLowersTheErrors(t *testing.T) {
+	testutil.SkipIfShort(t)
 	for name, tt := range map[string]struct {
 		errors map[string]uint64 // by ElectionTick, for each 1,000 operations
 		want   string

@@ -138,6 +138,7 @@ func TestSmallStoreKeepsTheWarningAboutTheArithmetic(t *testing.T) {
 }
 
 func TestUnfinishedScreeningMentionsItsSmallStore(t *testing.T) {
+	testutil.SkipIfShort(t)
 	for reached, isSmall := range map[string]bool{"": true, "snapshots_installed": false} {
 		s := system{flags: fullBatches + "keys=12000", reached: reached}
 		load := s.load(t)

@@ -138,7 +138,7 @@ func TestThroughputIsNearTheLowestCeiling(t *testing.T) {
 	// There is one for each bottleneck. Since one may be far below, only that with losses varies enough to get there.
 	fixed := []uint64{0, 1, 2, 3, 19, 5, 6, 7, 8, 24, 25, 11, 12, 13, 14}
 	if testing.Short() {
-		fixed = fixed[:4]
+		fixed = fixed[:2]
 	}
 	decided := map[string]int{}
 	var loads int

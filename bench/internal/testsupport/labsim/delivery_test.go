@@ -75,7 +75,7 @@ func TestLawOfDelivery(t *testing.T) {
 	fixed := testutil.SeedsFrom(0, 6)
 	if testing.Short() {
 		t.Log("skipped most seeds with -short")
-		fixed = fixed[:1]
+		fixed = fixed[1:2] // the cheapest
 	}
 	testutil.ForSeeds(t, fixed, 200, func(t *testing.T, seed uint64) {
 		l := drawMixedLoad(rand.New(rand.NewPCG(seed, 0)))
@@ -148,6 +148,7 @@ func TestStaleGetsDoNotWaitForStalledPuts(t *testing.T) {
 
 // A hundred operations are in flight on four keys.
 func TestVerifyPassesAHealthyOpenLoop(t *testing.T) {
+	testutil.SkipIfShort(t)
 	o, run := runSimulation(t, "--link-delay 50ms --rate 1000 --warmup 300ms -d 500ms --keys 4 --verify --seed 1")
 	assert.Zero(t, o.code)
 	assert.False(t, run.Trials[0].FellBehind())

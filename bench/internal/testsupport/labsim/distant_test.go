@@ -13,6 +13,7 @@ import (
 // TestEventsWithDistantClients checks the laws for each event, in a random scenario whose clients learn of it
 // only after a delay. The scenarios of TestLaws seldom have both.
 func TestEventsWithDistantClients(t *testing.T) {
+	testutil.SkipIfShort(t)
 	scripts := map[eventscript.Action]string{
 		eventscript.ActionKill:               "kill leader at 200ms",
 		eventscript.ActionRestart:            "kill leader at 200ms; restart killed at 500ms",
@@ -30,9 +31,6 @@ func TestEventsWithDistantClients(t *testing.T) {
 			}
 			t.Run(string(action), func(t *testing.T) {
 				require.Contains(t, scripts, action)
-				if action != eventscript.ActionKill {
-					testutil.SkipIfShort(t)
-				}
 				s := newDistantScenario(seed<<8 + uint64(i))
 				s.events = []event{{action: string(action)}}
 				s.set("events", scripts[action])

@@ -37,6 +37,7 @@ func TestFollowerFallsBehind(t *testing.T) {
 
 // A report says when the leader changed, and the trial still counts.
 func TestLeaderChangeIsReported(t *testing.T) {
+	testutil.SkipIfShort(t)
 	for _, args := range []string{"--set shards=1", "quick --vary shards=1,4 --repetitions 2"} {
 		reportOf := func(leadsFor int) string {
 			o := runCommand(t, groundTruth{Throughput: 100, Deterministic: true, LeadsFor: leadsFor}, 1,

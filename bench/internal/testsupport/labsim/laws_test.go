@@ -39,13 +39,12 @@ const (
 	lawFaults    = "timing of faults"
 )
 
-// The fixed seeds together put every law to the test, and so do the cheapest ones, which -short keeps. They
-// include large values that cross the edges of a window (2559 and 3294), trials with very different numbers of
-// requests (278), a join during a disk stall (452), and packet loss (1672 and 3294). A change to newScenario
-// calls for new ones.
+// The fixed seeds together put every law to the test, and -short keeps the cheapest ones. They include large
+// values that cross the edges of a window (2559 and 3294), trials with very different numbers of requests (278),
+// a join during a disk stall (452), and packet loss (1672 and 3294). A change to newScenario calls for new ones.
 var (
-	cheapestSeeds = []uint64{281, 452, 1672, 3294, 4196}
-	fixedSeeds    = slices.Concat(cheapestSeeds, []uint64{278, 1088, 2559})
+	cheapestSeeds = []uint64{281, 1672, 4196}
+	fixedSeeds    = slices.Concat(cheapestSeeds, []uint64{278, 452, 1088, 2559, 3294})
 )
 
 // TestLaws runs raftkv in random scenarios, and checks the reports against what no hardware can do.
@@ -62,7 +61,7 @@ func TestLaws(t *testing.T) {
 		c.run()
 	})
 	t.Logf("figures that put each law to the test: %v", tested)
-	if ranAllFixed { // other seeds may miss a law by chance
+	if ranAllFixed && !testing.Short() { // other seeds may miss a law by chance
 		for _, law := range []string{lawLink, lawNIC, lawDisk, lawRoundTrip, lawLittle, lawStages, lawRemainder, lawFaults} {
 			assert.Positive(t, tested[law], "no scenario has put the %s to the test", law)
 		}

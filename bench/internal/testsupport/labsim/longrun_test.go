@@ -122,6 +122,7 @@ func TestWindowCountsLosses(t *testing.T) {
 
 // The disk writes each byte twice, once to the WAL and once in a snapshot.
 func TestWindowCountsSnapshots(t *testing.T) {
+	testutil.SkipIfShort(t)
 	trial, _ := simulate(t, snapshotLoad)
 	assert.GreaterOrEqual(t, trial.Counters["snapshots_saved"], uint64(3))
 	assert.InEpsilon(t, 0.5e6, trial.BytesPerS, 0.15)
@@ -211,6 +212,7 @@ func newSteadyScenario(seed uint64) *scenario {
 }
 
 func TestHarmlessLossesAreNotAwaited(t *testing.T) {
+	testutil.SkipIfShort(t)
 	trial, _ := simulate(t, "--link-delay 1ms --link-loss 0.0001 --rate 30 -d 2s")
 	assert.Less(t, trial.LoadS, 30.0) // a loss is unlikely, and stops mattering after a few seconds
 	assert.Empty(t, trial.Warnings)

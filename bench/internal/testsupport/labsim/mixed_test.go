@@ -12,12 +12,13 @@ import (
 // TestMixedLoad checks that slow puts are detected by a report, a comparison and a gate, even if
 // they are too rare to affect the p99 of all operations.
 func TestMixedLoad(t *testing.T) {
+	testutil.SkipIfShort(t)
 	const mixed = "quick --set op=mixed --set keys=32 --set clients=16 --set read-ratio="
 	const rare = mixed + "0.995 --duration 4s "
 	const builds = "--vary build=old,new "
 	always := map[string]time.Duration{"build=old": 200 * time.Millisecond}
 	newBuild := map[string]time.Duration{"build=new": 200 * time.Millisecond}
-	for _, c := range testutil.FewIfShort(t, []struct {
+	for _, c := range []struct {
 		name  string
 		truth groundTruth
 		args  string
@@ -79,7 +80,7 @@ func TestMixedLoad(t *testing.T) {
 			args: mixed + "0.5 " + builds + "--max-regression 20%",
 			want: `=> PASSED: .* mean vs baseline .* build=new put [^]]+\] get [^]]+\]`,
 		},
-	}) {
+	} {
 		t.Run(c.name, func(t *testing.T) {
 			c.truth.Throughput = 500
 			o := runCommand(t, c.truth, 1, c.args)

@@ -113,7 +113,7 @@ func TestLawOfOverload(t *testing.T) {
 			"below":      math.Floor(0.8*b.capacity) - 0.5, // a curve adds 0.5
 			"just above": math.Ceil(1.051 * b.maxCapacity),
 			"above":      math.Ceil(1.2 * b.capacity),
-		}, "below", "above") {
+		}, "above") {
 			t.Run(name, func(t *testing.T) {
 				o, run := runSimulation(t, fmt.Sprintf("--seed %d %s %s", seed, b.flags, fmt.Sprintf(kind.flags, rate, rate+0.5)))
 				isAbove := name != "below"
@@ -174,6 +174,7 @@ func TestCurveWithFewLargeValues(t *testing.T) {
 
 // The latency of an overloaded variant is compared with nothing.
 func TestOverloadedVariantIsExcluded(t *testing.T) {
+	testutil.SkipIfShort(t)
 	truth := groundTruth{Throughput: 100, Deterministic: true, Effects: map[string]float64{"cache=large": 1}}
 	const load = "--rate 130 --arrivals even --duration 2s --repetitions 4 "
 	for flags, want := range map[string]struct {
@@ -223,6 +224,7 @@ func TestUnevenClustersCountTheirWindows(t *testing.T) {
 
 // Only the operations of the warm-up are served before their clients give up.
 func TestLoadThatOnlyTimesOut(t *testing.T) {
+	testutil.SkipIfShort(t)
 	o, _ := runSimulation(t, "--seed 1 --link-delay 2ms --link-bandwidth 100KB/s --value-size 1KiB --keys 10 "+
 		"--rate 200 --warmup 1s -d 200ms --attempt-timeout 300ms")
 	assert.Contains(t, o.stderr, "no operation was acknowledged after the warm-up (DeadlineExceeded")
@@ -230,7 +232,8 @@ func TestLoadThatOnlyTimesOut(t *testing.T) {
 
 // If the user's clients cannot send the rate, nothing is known about the cluster.
 func TestLackOfClientsIsNoOverloadOfTheCluster(t *testing.T) {
-	for flags, tt := range testutil.OnlyIfShort(t, map[string]struct {
+	testutil.SkipIfShort(t)
+	for flags, tt := range map[string]struct {
 		report string
 		code   int
 	}{
@@ -244,7 +247,7 @@ func TestLackOfClientsIsNoOverloadOfTheCluster(t *testing.T) {
 		},
 		"--link-delay 50ms -c 2 --rate 40 -d 1s --repetitions 4 --explain": {report: `=> The load is out of clients`},
 		"--link-delay 50ms -c 8,64 --rate 100 -d 2s --repetitions 1":       {report: `clients=8 is out of clients`},
-	}, "--link-delay 50ms -c 8 --rate 20,100 -d 2s") {
+	} {
 		o, _ := runSimulation(t, "--seed 1 --keys 1 "+flags)
 		assert.Regexp(t, tt.report, o.report())
 		assert.NotContains(t, o.stdout+o.stderr, "overloaded", flags)
@@ -265,6 +268,7 @@ func TestUnsentOperationsAreNeverSustained(t *testing.T) {
 
 // The link carries one operation per second, so the window ends before five have shown a trend.
 func TestDeepOverloadNeedsNoTrend(t *testing.T) {
+	testutil.SkipIfShort(t)
 	o, run := runSimulation(t, "--seed 1 --keys 1 --link-delay 1ms --link-bandwidth 64kB/s --value-size 64KiB "+
 		"-c 1 --rate 20 --arrivals even -d 1s --warmup 0")
 	require.Less(t, run.Trials[0].Operations, uint64(5))
@@ -273,12 +277,14 @@ func TestDeepOverloadNeedsNoTrend(t *testing.T) {
 }
 
 func TestInconclusiveVariantIsNamed(t *testing.T) {
+	testutil.SkipIfShort(t)
 	o, _ := runSimulation(t, "--seed 1 --keys 1 --link-delay 1ms --link-bandwidth 64kB/s,64MB/s --value-size 64KiB "+
 		"-c 1 --rate 5 --arrivals even -d 1s --warmup 0 --repetitions 1")
 	assert.Contains(t, o.report(), "! link-bandwidth=64KB/s: the window is too short to tell whether rate=5")
 }
 
 func TestOverloadAfterAnEventExitsWith1(t *testing.T) {
+	testutil.SkipIfShort(t)
 	o, _ := runSimulation(t, "--seed 1 --keys 10 --link-delay 1ms --link-bandwidth 100kB/s --link-bandwidth@2 1MB/s "+
 		"--value-size 1KiB --rate 200 -d 4s --metric downtime --events", "kill 2 at 1s")
 	assert.Contains(t, o.report(), "The cluster is overloaded")

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/testsupport/golden"
+	"raftlab/internal/testutil"
 )
 
 // trace records what a command does to the simulated stores, with a line for each point in time at
@@ -50,6 +51,7 @@ func (t *trace) addLoad(store string) {
 // plan that it announces, with golden files. The clients of these commands are interchangeable,
 // so the order in which their goroutines run has no effect.
 func TestSchedules(t *testing.T) {
+	testutil.SkipIfShort(t)
 	const (
 		flags  = " --out run --seed 1 --set op=put --set clients=2 --set keys=2"
 		quick  = "run quick --no-profiles --set target=sim"

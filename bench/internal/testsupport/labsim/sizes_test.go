@@ -7,6 +7,7 @@ import (
 
 	"raftlab/bench/internal/analysis/answer/stage"
 	"raftlab/bench/internal/results"
+	"raftlab/internal/testutil"
 )
 
 // Pacing lets the small writes of this load overtake the large ones, which wait for the link.
@@ -14,11 +15,13 @@ const pacedMix = "--nodes 2 --rate 400 --value-size 19 --large-value-size 32KiB 
 	"--chunking paced --chunk-size 4KiB --link-delay 500us -d 3s --seed 1"
 
 func TestOverloadNamesTheOperationsThatFallBehind(t *testing.T) {
+	testutil.SkipIfShort(t)
 	o, _ := runSimulation(t, pacedMix+" --link-bandwidth 400KB/s")
 	assert.Regexp(t, `overloaded: it serves 1[01](\.\d)? of 20 large requests per second\.`, o.report())
 }
 
 func TestSlowestRequestsAreTheRankedOnes(t *testing.T) {
+	testutil.SkipIfShort(t)
 	o, _ := runSimulation(t, pacedMix+" --link-bandwidth 2MB/s")
 	assert.Contains(t, o.report(), "slowest 1% of small")
 

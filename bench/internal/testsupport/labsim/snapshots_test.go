@@ -8,6 +8,7 @@ import (
 
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/warning"
+	"raftlab/internal/testutil"
 )
 
 // A snapshot of this load is due every 12 s, which is more than the planned window. It takes the disk 0.3 s, and so
@@ -16,6 +17,7 @@ const rareSnapshotLoad = "--nodes 1 --rate 200 --value-size 20KiB --keys 300 --s
 	"--disk-delay 1ms --disk-delay-p99 0 --snapshot-threshold-size 48MiB --seed 1"
 
 func TestWindowWithoutASnapshotHasOnlyBoundsForItsTail(t *testing.T) {
+	testutil.SkipIfShort(t)
 	short, output := simulate(t, rareSnapshotLoad+" -d 6s")
 	require.Zero(t, short.Counters[results.CounterSnapshotsSaved])
 	assert.Regexp(t, `p90 [\d.]+ ms · p99 at least [\d.]+ ms · max at least`, output)
@@ -33,6 +35,7 @@ func TestWindowWithoutASnapshotHasOnlyBoundsForItsTail(t *testing.T) {
 }
 
 func TestHarmlessSnapshotsLeaveThePercentilesAlone(t *testing.T) {
+	testutil.SkipIfShort(t)
 	const load = "--nodes 1 --rate 200 --value-size 20KiB --storage wal --disk-delay 1ms --disk-delay-p99 0 -d 500ms "
 	for name, flags := range map[string]string{
 		"the disk has no limit":   "--keys 300",
@@ -46,6 +49,7 @@ func TestHarmlessSnapshotsLeaveThePercentilesAlone(t *testing.T) {
 
 // Snapshots take 1.5% of the time with the default threshold, but the four clients then send only 0.2% of their writes.
 func TestClosedLoopSendsFewRequestsDuringASnapshot(t *testing.T) {
+	testutil.SkipIfShort(t)
 	const load = "--nodes 1 -c 4 --value-size 4KiB --keys 1000 --storage wal --disk-bandwidth 20MB/s --disk-delay 2ms " +
 		"--warmup 100ms -d 300ms --seed 1 "
 	for flags, isBound := range map[string]bool{"": false, "--snapshot-threshold-size 8MiB": true} {

@@ -8,10 +8,13 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"raftlab/internal/testutil"
 )
 
 // A start that fails once is reported, and the variants are still compared.
 func TestFailedStartIsReported(t *testing.T) {
+	testutil.SkipIfShort(t)
 	truth := groundTruth{Throughput: 100, Deterministic: true, Effects: map[string]float64{"build=new": math.Log(0.8)}}
 	for truth.FailedStart = 1; truth.FailedStart <= 3; truth.FailedStart++ { // both builds, and the A/A control
 		o := runCommand(t, truth, 1, twoBuilds)

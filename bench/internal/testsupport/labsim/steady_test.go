@@ -49,6 +49,7 @@ func drawLongLink(r *rand.Rand) (flags string, roundTrip time.Duration) {
 // long one. A seed's remainder selects the kind of run. In the short windows, a single round trip
 // with a backlog shows.
 func TestLawOfSteadyState(t *testing.T) {
+	testutil.SkipIfShort(t)
 	kinds := [][]string{
 		{"--duration", "2s"},
 		{},
@@ -56,10 +57,6 @@ func TestLawOfSteadyState(t *testing.T) {
 		{"--duration", "1s", "--events", "slow follower by 1ms at 900ms for 50ms"},
 	}
 	fixed := []uint64{144, 99, 109, 150} // one of each kind
-	if testing.Short() {
-		t.Log("skipped the slower seeds with -short")
-		fixed = fixed[:1]
-	}
 	testutil.ForSeeds(t, fixed, 20, func(t *testing.T, seed uint64) {
 		flags, roundTrip := drawLongLink(rand.New(rand.NewPCG(seed, 0)))
 		flags = fmt.Sprintf("--seed %d %s", seed, flags)

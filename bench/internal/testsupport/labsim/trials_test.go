@@ -27,6 +27,7 @@ func record(t *testing.T, truth groundTruth, args string) *results.Run {
 // A put takes a sixth of the window, so a slice that was cut to fit would measure a draining queue.
 // That would add 13% to 21%, where the shortest permitted slice adds 3%.
 func TestSlicedAndWholeTrialsAgree(t *testing.T) {
+	testutil.SkipIfShort(t)
 	const args = "--clients 16 --vary build=old,new --repetitions 1 --duration 1920ms --warmup 1s --slices "
 	truth := groundTruth{Throughput: 150, Deterministic: true, MaxExtraTurns: 4}
 	for _, slices := range []string{"auto", "long", "off"} {
@@ -41,14 +42,15 @@ func TestSlicedAndWholeTrialsAgree(t *testing.T) {
 
 // A store that is slow for its first 80 MiB is measured after that, unless the user fixes the warm-up.
 func TestHeapsAreWarm(t *testing.T) {
+	testutil.SkipIfShort(t)
 	const args = "--clients 1 --keys 1 --value-size 4MiB --duration 400ms --repetitions 1 "
 	truth := groundTruth{Throughput: 25, Deterministic: true, ColdOperations: 20}
-	for flags, want := range testutil.OnlyIfShort(t, map[string]float64{
+	for flags, want := range map[string]float64{
 		"":                                  25,
 		"--vary build=old,new":              25,
 		"--vary build=old,new --slices off": 25,
 		"--warmup 300ms":                    12.5,
-	}, "") {
+	} {
 		for _, trial := range record(t, truth, args+flags).Trials {
 			assert.InEpsilon(t, want, trial.OpsPerS, 0.01, flags)
 		}
@@ -71,13 +73,14 @@ func TestBuildsOfAGateGetTheSameDurations(t *testing.T) {
 
 // Another store gives all variants of its run whole trials of a minimum length, unless the user sets it.
 func TestTrialsOfOtherStores(t *testing.T) {
+	testutil.SkipIfShort(t)
 	const args = "--clients 4 --vary target=sim,other "
 	truth := groundTruth{Throughput: 100, Deterministic: true}
-	for flags, want := range testutil.OnlyIfShort(t, map[string]struct{ warmupS, windowS float64 }{
+	for flags, want := range map[string]struct{ warmupS, windowS float64 }{
 		"":                 {warmupS: 1, windowS: 2},
 		"--warmup 100ms":   {warmupS: 0.1, windowS: 2},
 		"--duration 500ms": {warmupS: 1, windowS: 0.5},
-	}, "") {
+	} {
 		run := record(t, truth, args+flags)
 		assert.False(t, run.Experiment.Interleaved)
 		assert.Equal(t, 4, run.Experiment.Repetitions)

@@ -31,6 +31,7 @@ const (
 // A variant that is slow for 5 s and then 25% faster than the other is measured in its steady
 // state if the warm-up is that long, whichever variant starts first.
 func TestEachVariantIsWarm(t *testing.T) {
+	testutil.SkipIfShort(t)
 	for cold, want := range map[string]float64{"build=new": 1.25, "build=old": 0.8} {
 		o := runCommand(t, groundTruth{
 			Throughput: 100, Deterministic: true, Effects: map[string]float64{cold: math.Log(1.25)},
@@ -44,6 +45,7 @@ func TestEachVariantIsWarm(t *testing.T) {
 
 // A build that is 15% slower only in its first seconds is not a regression.
 func TestEachBuildOfAGateIsWarm(t *testing.T) {
+	testutil.SkipIfShort(t)
 	s := groundTruth{Throughput: 100, Deterministic: true, Cold: "build=new", ColdSlowdown: slowFor(5*time.Second, 1.15)}
 	o := runCommand(t, s, 1, twoBuilds+" --max-regression 5% --repetitions 8 --warmup 5s")
 	assert.Equal(t, answer.GatePassed, o.results[0].Gate, o.stdout)
