@@ -34,6 +34,8 @@ type Design struct {
 	// AppendCount and AppendSize limit the entries of an append.
 	AppendCount int          `setting:"append-count"`
 	AppendSize  setting.Size `setting:"append-size"`
+	// MergesAppends reports that the appends that are queued for a stream share a message, within those limits.
+	MergesAppends bool `setting:"merge-appends"`
 	// InflightMessages and InflightBytes limit the appends that a follower has not acknowledged.
 	InflightMessages int          `setting:"inflight-messages"`
 	InflightBytes    setting.Size `setting:"inflight-bytes"`

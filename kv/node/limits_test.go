@@ -87,6 +87,7 @@ func TestLimitsAreCountedWhenTheyBind(t *testing.T) {
 		linger = "batching linger linger 5ms "
 		unary  = "peer-transport unary "
 		serial = "storage wal raft-loop serial packing entry "
+		merged = "merge-appends true batching none "
 	)
 	small := func(clients int, settings string) limitLoad {
 		return limitLoad{settings: settings, clients: clients, valueSize: 256}
@@ -111,6 +112,8 @@ func TestLimitsAreCountedWhenTheyBind(t *testing.T) {
 		"one entry per append": {load: large(1, "append-size 1KiB")},
 		"append-size, merging": {load: small(8, unary+"append-size 512"), want: "merged_append_size", may: "append_size"},
 		"inflight-messages":    {load: small(8, "inflight-messages 2"), want: "inflight_messages"},
+		"merged appends":       {load: small(8, merged)},
+		"merged, in flight":    {load: small(8, merged+"inflight-messages 2"), want: "inflight_messages"},
 		"slow follower":        {load: small(1, "inflight-messages 2")},
 		"append-count": {
 			load: small(8, serial+"append-count 2 inflight-messages 1"), want: "append_count inflight_messages",
@@ -162,7 +165,7 @@ func exercisedSettings(counters map[string]uint64) []string {
 func TestLightLoadExercisesOnlyWhatEveryWriteUses(t *testing.T) {
 	for _, settings := range []string{"", "lanes shared max-request-size 1MiB link-bandwidth 10MB/s", "storage wal"} {
 		counters := limitLoad{settings: settings, clients: 1, valueSize: 256}.run(t)
-		want := []string{"peer-transport", "codec", "storage", "sync", "raft-loop"}
+		want := []string{"peer-transport", "codec", "merge-appends", "storage", "sync", "raft-loop"}
 		assert.ElementsMatch(t, want, exercisedSettings(counters), settings)
 	}
 }

@@ -64,6 +64,7 @@ func TestSettingsReachTheirComponents(t *testing.T) {
 	defaults := componentConfigs(t, "storage=wal")
 	assert.Contains(t, defaults["transport"], fmt.Sprintf("DeadConnTimeout:%d", dial.DeadConnTimeout))
 	dir := t.TempDir()
+	merges := DefaultConfig().MergeAppends
 	for _, test := range []struct{ set, component, want string }{
 		{"id=7", "node", "id 7,"},
 		{"addr=localhost:0", "node", "at localhost:"},
@@ -101,6 +102,7 @@ func TestSettingsReachTheirComponents(t *testing.T) {
 		{"batch-count=7", "raft", "MaxCount:7 "},
 		{"batch-size=7KiB", "raft", "MaxBytes:7168"},
 		{"packing=entry", "raft", "PackSize:0"},
+		{fmt.Sprint("merge-appends=", !merges), "transport", fmt.Sprint("DisableMerging:", merges)},
 		{"tick=7ms", "raft", "Tick:7000000"},
 		{"election-ticks=7", "raft", "ElectionTicks:7 "},
 		{"failure-detector=timeout", "transport", "DetectCrashes:false"},

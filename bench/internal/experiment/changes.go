@@ -133,13 +133,16 @@ func (v *Variant) declarations(counters map[string]uint64) []setting.Setting {
 		if !slices.ContainsFunc(s.Evidence, isCounted) { // nothing rules out that it matters
 			s.Evidence, s.Limit = nil, nil
 		}
-		if s.GoType().Kind() == reflect.Bool {
-			s.Values = []string{"false", "true"}
-		}
 	}
-	return append(own, xslices.Filter(raftkvSettings(), func(s setting.Setting) bool {
+	all := append(own, xslices.Filter(raftkvSettings(), func(s setting.Setting) bool {
 		return appliesTo(v.spec.Driver.Kind, s.Name)
 	})...)
+	for i, s := range all {
+		if s.GoType().Kind() == reflect.Bool {
+			all[i].Values = []string{"false", "true"}
+		}
+	}
+	return all
 }
 
 // ownSettings returns the settings that the variant's target declares itself, in a new slice.

@@ -45,6 +45,7 @@ func TestSettingsThatNeedNoParticularLoad(t *testing.T) {
 
 		"peer-transport": "it carries every append and every confirmation of a read",
 		"codec":          "it encodes every append",
+		"merge-appends":  "any append may be queued beside another, if only one with a commit index",
 		"storage":        "it stores every entry",
 		"sync":           "every entry waits for it",
 		"raft-loop":      "it decides what happens during every fsync",

@@ -86,6 +86,7 @@ func TestSettingOfTheLeaderNeedsTheLeadersValues(t *testing.T) {
 		"linger: 5ms, batching@2: linger":                           false,
 		"batch-count@1+2: 4, batching@1: none":                      false,
 		"inflight-read-rounds: 1, op: get, peer-transport@1: unary": false,
+		"merge-appends: true, peer-transport: unary":                false,
 	} {
 		_, err := expandLines("fixed: {" + fixed + "}")
 		if isUsed {

@@ -2,6 +2,7 @@ package experiment
 
 import (
 	"cmp"
+	"reflect"
 	"slices"
 
 	"raftlab/bench/cluster"
@@ -60,7 +61,8 @@ func raftkvFields(d target.Design) param.Key {
 		fields = append(fields, param.ReadLease)
 	}
 	for _, s := range setting.List(&d) {
-		if !s.IsZero() || s.Name == param.GRPCWindow.Name { // raftkv's own window is fixed
+		// raftkv's own window is fixed, and a Boolean is no limit.
+		if !s.IsZero() || s.Name == param.GRPCWindow.Name || s.GoType().Kind() == reflect.Bool {
 			fields = append(fields, param.Field{Name: s.Name, Value: s.String()})
 		}
 	}

@@ -15,6 +15,7 @@ func design(settings any) target.Design {
 		Batching: target.BatchingNone,
 
 		AppendSize:         setting.Size(s.appendSize()),
+		MergesAppends:      s.MergeAppends,
 		InflightMessages:   s.MaxInflightMsgs,
 		InflightBytes:      s.MaxInflightBytes,
 		InflightReadRounds: s.InflightReadRounds,

@@ -84,7 +84,7 @@ func TestCorrectUnderFaults(t *testing.T) {
 	)
 	for name, settings := range map[string]string{
 		"defaults": "",
-		"async":    "--set AsyncStorageWrites=true",
+		"async":    "--set AsyncStorageWrites=true --set merge-appends=true",
 		"etcd":     "--set behavior=etcd --set PreVote=true --set CheckQuorum=true --set inflight-read-rounds=1",
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -109,6 +109,14 @@ func TestAsyncStorageWritesTakesTwoFsyncsUnderLoad(t *testing.T) {
 	const twoFsyncs = 64 / 0.020
 	assert.InEpsilon(t, twoFsyncs, simulate(t, load+"true").metric(t, "ops/s"), 0.05)
 	assert.Less(t, simulate(t, load+"false").metric(t, "ops/s"), 0.75*twoFsyncs)
+}
+
+// The library builds an append for each put, also if they all wait for the same fsync.
+func TestMergedAppendsHoldSeveralEntries(t *testing.T) {
+	const load = "--disk-delay 10ms --link-delay 1ms -c 16 --keys 10 -d 500ms --merge-appends="
+	const metric = "entries/append"
+	assert.InDelta(t, 1, simulate(t, load+"false").metric(t, metric), 0.1)
+	assert.Greater(t, simulate(t, load+"true").metric(t, metric), 2.0)
 }
 
 func TestMaxCommittedSizePerReadyLimitsThePutsPerFsync(t *testing.T) {

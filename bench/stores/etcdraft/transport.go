@@ -47,7 +47,7 @@ func (s *Settings) transportConfig() transport.Config {
 		GRPCWriteBuffer: 32 << 10,
 		Codec:           transport.CodecProto,
 		ConnectParams:   grpc.ConnectParams{Backoff: pauses, MinConnectTimeout: 20 * time.Second},
-		DisableMerging:  true,
+		DisableMerging:  !s.MergeAppends,
 		MaxAppendSize:   int(s.MaxSizePerMsg),
 		MaxQueueBytes:   math.MaxInt64, // only the library's flow control limits the appends in flight
 		MaxQueueLength:  2 * s.MaxInflightMsgs,

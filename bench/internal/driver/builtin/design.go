@@ -25,6 +25,7 @@ func design(c *cluster.Config, _ any, id uint64) target.Design {
 
 		AppendCount:        cfg.AppendCount,
 		AppendSize:         cfg.AppendSize,
+		MergesAppends:      cfg.MergeAppends,
 		InflightMessages:   cfg.InflightMessages,
 		InflightBytes:      cfg.InflightBytes,
 		InflightReadRounds: cfg.InflightReadRounds,

@@ -1,6 +1,7 @@
 package builtin
 
 import (
+	"reflect"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -21,6 +22,9 @@ func TestDesignFollowsTheSettingsThatItNames(t *testing.T) {
 		assert.Subset(t, own.Values, declared.Values, declared.Name)
 
 		values := own.Values
+		if own.GoType().Kind() == reflect.Bool {
+			values = []string{"false", "true"}
+		}
 		if len(values) == 0 && own.Set("7777") != nil && own.Set("7777/s") != nil {
 			require.NoError(t, own.Set("7ms"))
 		}

@@ -10,6 +10,8 @@ raft-loop: serial
 raft-loop@1: async
 # Each write is an entry: appendTransaction in RaftServerImpl.
 packing: entry
+# Each append is a gRPC message of its own.
+merge-appends: false
 # raft.server.log.appender.buffer.byte-limit bounds both an append and an entry.
 append-size: 4MiB
 max-request-size: 4MiB

@@ -59,6 +59,7 @@ var declarations = []declaration{
 	{name: "batch-count", role: "tuning", limit: []string{"batch_count_reached"}},
 	{name: "batch-size", role: "tuning", limit: []string{"batch_size_reached"}},
 	{name: "packing", role: "tuning"},
+	{name: "merge-appends", role: "tuning"},
 	{name: "tick", role: "guarantee", mapsTo: "Tick"},
 	{name: "election-ticks", role: "guarantee", mapsTo: "ElectionTick"},
 	{name: "failure-detector", role: "guarantee"},
