@@ -103,11 +103,21 @@ func (r *Run) InstructionFor(change param.Key) string {
 	return OptionsOf(r.Presets).Instruction(r.withOwnSources(change), r.Variants[0].Config)
 }
 
-// withOwnSources returns a copy of a change whose notes have the [ExperimentInfo.OwnSources].
+// importSource is the source tag of a setting that a service gets by importing package transport.
+const importSource = "transport"
+
+// IsImport reports whether package transport has all the code that a change needs.
+func (r *Run) IsImport(change param.Key) bool {
+	return xslices.All(change, func(f param.Field) bool { return r.Experiment.OwnSources[f.Name] == importSource })
+}
+
+// withOwnSources returns a copy of a change whose notes have the options in [ExperimentInfo.OwnSources].
 func (r *Run) withOwnSources(change param.Key) param.Key {
 	change = slices.Clone(change)
 	for i, f := range change {
-		change[i].Note = cmp.Or(r.Experiment.OwnSources[f.Name], f.Note)
+		if source := r.Experiment.OwnSources[f.Name]; source != importSource {
+			change[i].Note = cmp.Or(source, f.Note)
+		}
 	}
 	return change
 }

@@ -110,7 +110,7 @@ func explain(r *report.Report, result *answer.Result) []string {
 		}
 		offers := slices.Concat(describeTimeouts(r, result), offerTransfer(r, result))
 		sentences = slices.Concat(sentences, []string{concludeExplanation(r, result)},
-			optionNotes(r, helpfulSettings(r, result)...), offers)
+			optionNotes(r, helpfulSettings(r, result)...), offers, offerImport(r, result))
 		if len(offers) == 0 && (result.Pair == nil || result.Pair.ClearGain() == nil) {
 			sentences = append(sentences, describeSearch(r)...)
 		}
@@ -252,10 +252,24 @@ func describeOtherGain(r *report.Report, pair *answer.Comparison) string {
 		return "hardware with " + labelOf(r, pair.Variant) + " " + phrase.Change(pair)
 	case r.Run.Variant(pair.Variant).Changes(setting.RoleLoad):
 		return "a load with " + labelOf(r, pair.Variant) + " " + phrase.Change(pair)
+	case r.Run.IsImport(changeOf(r, pair.Variant)):
+		return "a design with " + labelOf(r, pair.Variant) + ", which you get by importing raftlab's package transport, " +
+			phrase.Change(pair)
 	case r.Run.Variant(pair.Variant).Changes(setting.RoleDesign):
 		return "a design with " + labelOf(r, pair.Variant) + ", which needs new code, " + phrase.Change(pair)
 	}
 	return ""
+}
+
+// offerImport names a change that package transport has, if that gains more than the change in the conclusion.
+func offerImport(r *report.Report, result *answer.Result) []string {
+	for _, c := range changesOf(r, result, setting.RoleDesign) {
+		gainsMore := result.Pair != nil && result.Pair.Variant != c.Variant && c.Speedup() > result.Pair.Speedup()
+		if gain := c.ClearGain(); gain != nil && gainsMore && r.Run.IsImport(changeOf(r, c.Variant)) {
+			return []string{phrase.Capitalize(describeOtherGain(r, gain)) + "."}
+		}
+	}
+	return nil
 }
 
 // undecidedGain returns the inconclusive comparison that would change the conclusion if its gain were confirmed, or

@@ -219,6 +219,21 @@ func TestConclusions(t *testing.T) {
 			want: `^No option was shown to help, but a design with .*, which needs new code, raises throughput by 50%\.$`,
 			rows: []string{"design peer-transport=stream inflight-messages=4"},
 		},
+		"a design that the transport has": {
+			system: system{flags: "preset=etcd-raft", gains: gains{"merge-appends=true": 2}},
+			want:   `a design with merge-appends=true, which you get by importing raftlab's package transport, raises`,
+			rows:   []string{"design merge-appends=true"},
+		},
+		"an import that gains more than an option": {
+			system: system{flags: "preset=etcd-raft", gains: gains{"merge-appends=true": 2, "MaxInflightMsgs=64": 1.3}},
+			want:   `^Lower MaxInflightMsgs .* A design with merge-appends=true, .* raises throughput 2.0x\.$`,
+			rows:   []string{"settings MaxInflightMsgs=64", "design merge-appends=true"},
+		},
+		"a Boolean setting of raftkv": {
+			system: system{flags: "merge-appends=false", gains: gains{"merge-appends=true": 2}},
+			want:   `^Use merge-appends=true\. It raises throughput 2.0x\.$`,
+			rows:   []string{"settings merge-appends=true"},
+		},
 		"a design is not hardware, even if it needs some": {
 			system: system{flags: fullLinkAndDisk, gains: gains{"link-bandwidth=2200KB/s raft-loop=early-apply": 2}},
 			want:   `^No option was shown to help, but a design with`,
