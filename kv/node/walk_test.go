@@ -31,6 +31,7 @@ func TestWalk(t *testing.T) {
 	}{
 		"compressed": {settings: onAllNodes("compression=zstd max-message-size=4KiB chunking=paced")},
 		"lossy":      {settings: onAllNodes("max-message-size=4KiB link-delay=1ms link-loss=0.02")},
+		"merged":     {settings: onAllNodes("max-message-size=1KiB chunking=raft batching=none merge-appends=true")},
 		"smallest limit": {
 			settings: onAllNodes("max-message-size=512 compression=zstd chunking=raft peer-transport=unary storage=wal"),
 		},
@@ -40,7 +41,7 @@ func TestWalk(t *testing.T) {
 		},
 		"different nodes": {settings: walkSettings{
 			"max-message-size=4KiB chunking=reactive peer-transport=unary",
-			"max-message-size=2KiB chunking=paced codec=proto",
+			"max-message-size=2KiB chunking=paced codec=proto merge-appends=true",
 			"max-message-size=1KiB lanes=shared",
 			"max-message-size=512",
 		}},
@@ -136,6 +137,7 @@ func walkAxes() [][]string {
 		axis("lanes", "split", "shared"),
 		axis("batching"),
 		axis("packing", "packed", "entry"),
+		axis("merge-appends", "false", "true"),
 		axis("inflight-bytes", "0", "1", "4KiB", "64KiB"),
 		axis("inflight-messages", "1", "256"),
 		axis("link-delay", "0s", "1ms"),

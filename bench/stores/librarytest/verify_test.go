@@ -37,6 +37,9 @@ func randomRun(seed uint64) (flags, events string) {
 	}, " ")
 	at := 200 + random.IntN(500) // milliseconds
 	node := oneOf("leader", "follower")
+	if strings.Contains(library, "etcd-raft") {
+		flags += fmt.Sprint(" --merge-appends=", seed%2 == 0)
+	}
 	return flags, oneOf(
 		"",
 		fmt.Sprintf("kill %s at %dms; restart killed at %dms", node, at, at+1+random.IntN(1500)),

@@ -28,7 +28,7 @@ import (
 // Meanwhile clients write and read, the membership changes, leadership moves, and nodes crash. At
 // the end the network is healed, and all nodes must converge on a state that contains every
 // acknowledged write. In half of the runs, the larger writes are cut into chunks. In a third, the
-// log is compacted regardless of followers.
+// log is compacted regardless of followers. In two fifths, the network merges appends.
 func TestRandomCluster(t *testing.T) {
 	testutil.SkipIfShort(t)
 	testutil.SkipIfRace(t, "it has a single goroutine")
@@ -43,6 +43,7 @@ func TestRandomCluster(t *testing.T) {
 			}
 		}
 		env.addsAndRemovesNodes = true
+		env.mergesAppends = seed%5 < 2
 		env.form()
 		env.chooseLoops(seed)
 		for range 6000 {
@@ -71,6 +72,7 @@ type testCluster struct {
 	inFlight            []*raftpb.Message
 	addsAndRemovesNodes bool // whether changeMembership may add and remove nodes
 	forgesMessages      bool // whether nodes may reject a message
+	mergesAppends       bool // whether an append may join the one before it, as with merge-appends
 	electionTicks       int
 	partitioned         uint64             // the node that can neither send nor receive, or 0
 	brokenLinks         map[[2]uint64]bool // links that drop messages, as {from, to}
@@ -207,7 +209,30 @@ func (env *testCluster) addNode() *testNode {
 }
 
 func (n *testNode) send(messages []*raftpb.Message) {
-	n.env.inFlight = append(n.env.inFlight, messages...)
+	for _, m := range messages {
+		if !n.env.mergesAppends || !n.env.merge(m) {
+			n.env.inFlight = append(n.env.inFlight, m)
+		}
+	}
+}
+
+// merge adds m to the last append in flight on its link if it continues that, and reports whether it did.
+func (env *testCluster) merge(m *raftpb.Message) bool {
+	for i, previous := range slices.Backward(env.inFlight) {
+		if previous.GetType() != raftpb.MsgApp || previous.GetFrom() != m.GetFrom() || previous.GetTo() != m.GetTo() {
+			continue
+		}
+		end := previous.GetIndex() + uint64(len(previous.Entries))
+		if m.GetType() != raftpb.MsgApp || m.GetTerm() != previous.GetTerm() || m.GetIndex() != end {
+			return false
+		}
+		merged := copyMessage(previous)
+		merged.Entries = append(merged.Entries, m.Entries...)
+		merged.Commit = m.Commit
+		env.inFlight[i] = merged
+		return true
+	}
+	return false
 }
 
 // suspectCrash reports a crash, which is often a false alarm.

@@ -87,6 +87,7 @@ func (s *simulation) chooseParameters() (nodes int) {
 	if s.seed%5 == 4 { // its lanes merge and reorder messages, so one of the fixed seeds must have it
 		s.settings["peer-transport"] = "unary"
 	}
+	s.settings["merge-appends"] = fmt.Sprint(s.seed%13%2 == 0) // a draw would change the scenarios of the fixed seeds
 	s.chooseLoop()
 	if s.seed%11%2 == 0 { // the period shares no factor with those of the other choices
 		// A much longer tail has fsyncs of over a second, which would be a second fault in a rolling restart.

@@ -116,11 +116,13 @@ func drawClosedLoop(seed uint64) map[string]string {
 			values[key] = value
 		}
 	}
+	values["merge-appends"] = oneOf(random, "false", "true")
 	// raftbench rejects a setting that has no effect.
 	for key, hasEffect := range map[string]bool{
-		"raft-loop":  values["storage"] == "wal",
-		"linger":     values["batching"] == "linger",
-		"read-ratio": values["op"] == "mixed",
+		"raft-loop":     values["storage"] == "wal",
+		"linger":        values["batching"] == "linger",
+		"read-ratio":    values["op"] == "mixed",
+		"merge-appends": values["peer-transport"] != "unary",
 	} {
 		if !hasEffect {
 			delete(values, key)

@@ -69,6 +69,9 @@ func newScenario(seed uint64) *scenario {
 			}
 			s.flags = append(s.flags, "--cores", cores)
 			s.drawTCP(r)
+			if s.nodes > 1 && !strings.Contains(strings.Join(s.flags, " "), "--peer-transport unary") {
+				s.flags = append(s.flags, "--merge-appends="+oneOf(r, "false", "true"))
+			}
 			if s.fsyncsVary = seed%2 == 1; !s.fsyncsVary && s.diskDelay > 0 {
 				s.flags = append(s.flags, "--disk-delay-p99", "0")
 			}
