@@ -18,6 +18,7 @@ import (
 	"raftlab/bench/raftbench"
 	"raftlab/bench/target"
 	"raftlab/internal/cli"
+	"raftlab/internal/testutil"
 	"raftlab/kv/setting"
 )
 
@@ -113,6 +114,7 @@ func TestListedFlagWithItsDashesIsTheSameSetting(t *testing.T) {
 }
 
 func TestUnlistedFlagIsAnAxisOfTheTargetsThatAcceptIt(t *testing.T) {
+	testutil.SkipIfShort(t)
 	var l flagLab
 	_, stored := l.measure(t, "--target", "closed,open", "--retention", `0,"1,2"`, "--space", "1MiB")
 	assert.Equal(t, []string{
@@ -128,6 +130,7 @@ func TestUnlistedFlagIsAnAxisOfTheTargetsThatAcceptIt(t *testing.T) {
 }
 
 func TestMistakesWithTheFlagsOfAProgram(t *testing.T) {
+	testutil.SkipIfShort(t)
 	t.Chdir(t.TempDir())
 	for name, text := range map[string]string{
 		"experiment.yaml": "name: x\nfixed: {target: open, log-file: a}",

@@ -17,6 +17,7 @@ import (
 
 // Each build is a script that needs the file next to it, and stays the parent of the server.
 func TestGateComparesTheCPUTimeOfTwoBuilds(t *testing.T) {
+	testutil.SkipIfShort(t)
 	if !testutil.HasProc() {
 		t.Skip("the CPU time of a program is read from /proc")
 	}

@@ -61,6 +61,7 @@ func TestProgramWaitsForItsLinksAndItsDisk(t *testing.T) {
 }
 
 func TestProgramTakesEvents(t *testing.T) {
+	testutil.SkipIfShort(t)
 	skipWithoutInterception(t)
 	const events = "kill 3 at 100ms; restart killed at 300ms; stall-disk leader at 700ms for 400ms; " +
 		"pause 2 at 1200ms for 100ms; partition 2 at 1500ms for 100ms; join at 1800ms"
@@ -76,6 +77,7 @@ func TestProgramTakesEvents(t *testing.T) {
 }
 
 func TestNothingEscapesSilently(t *testing.T) {
+	testutil.SkipIfShort(t)
 	skipWithoutInterception(t)
 	const withoutFsync = "puts without an fsync, so the emulated disk had no effect"
 	for name, c := range map[string]struct {
@@ -113,14 +115,14 @@ func TestNothingEscapesSilently(t *testing.T) {
 
 // Each window is longer than the timeout of the tests, so none of them may be waited for.
 func TestBrokenProgramIsReportedAtOnce(t *testing.T) {
-	for name, c := range map[string]struct{ flags, events, want string }{
+	for name, c := range testutil.OnlyIfShort(t, map[string]struct{ flags, events, want string }{
 		"bad flag": {
 			flags: "--flaw usage", want: `exited \(exit status 1\); it printed: .*not defined: -bogus \| … .* end of the usage`,
 		},
 		"crash":             {flags: "--flaw crash", want: `node 1 exited .*the toy has broken`},
 		"crash with events": {flags: "--flaw crash", events: "kill 3 at 50m", want: `node 1 exited .*the toy has broken`},
 		"no cluster":        {flags: "--flaw no-init", want: `initialize the cluster: the toy has no bucket`},
-	} {
+	}, "bad flag") {
 		t.Run(name, func(t *testing.T) {
 			if c.events != "" {
 				skipWithoutInterception(t)

@@ -17,6 +17,7 @@ import (
 	"raftlab/bench/internal/testsupport/studytest"
 	"raftlab/bench/stores/etcdraft"
 	"raftlab/bench/stores/hashicorp"
+	"raftlab/internal/testutil"
 )
 
 // targetsOf returns the targets of an experiment in bench/stores. Those of the module
@@ -60,6 +61,7 @@ func experimentOf(t *testing.T, script, run string) *experiment.Experiment {
 
 // A change to an experiment must not break the page, which would show only after all measurements.
 func TestResultsPageMatchesExperiments(t *testing.T) {
+	testutil.SkipIfShort(t)
 	script := readFile(t, "../../../../scripts/results")
 	runs, out := t.TempDir(), t.TempDir()
 	for _, match := range regexp.MustCompile(`run "([a-z-]+)"`).FindAllStringSubmatch(pageTemplate, -1) {

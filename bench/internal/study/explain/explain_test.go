@@ -258,6 +258,7 @@ func TestConclusions(t *testing.T) {
 }
 
 func TestInconclusiveGainIsNotDismissed(t *testing.T) {
+	testutil.SkipIfShort(t)
 	type gains = map[string]float64
 	const undecided = `^No setting was shown to help\. The trials with `
 	for _, tt := range []struct {

@@ -9,9 +9,11 @@ import (
 
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results/param"
+	"raftlab/internal/testutil"
 )
 
 func TestNoChangeRisksAnOversizedMessage(t *testing.T) {
+	testutil.SkipIfShort(t)
 	const small = "chunking=none append-size=1MiB"
 	for _, tt := range []struct{ flags, change, want string }{
 		{flags: small, change: "append-size=4MiB", want: "append-size=2MiB"},

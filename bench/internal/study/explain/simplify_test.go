@@ -95,6 +95,7 @@ func TestStoreIsSmallUnlessItsSizeCanMatter(t *testing.T) {
 }
 
 func TestSmallStoreShowsOnlyChanges(t *testing.T) {
+	testutil.SkipIfShort(t)
 	for name, tt := range map[string]struct {
 		cpuBusy      float64
 		hasAbsolutes bool
@@ -162,7 +163,7 @@ func TestUnfinishedScreeningMentionsItsSmallStore(t *testing.T) {
 }
 
 func TestOnlyTheScreeningDropsAnIdleCPU(t *testing.T) {
-	for name, tt := range map[string]struct {
+	for name, tt := range testutil.OnlyIfShort(t, map[string]struct {
 		system    system
 		cores     []string
 		baselines int
@@ -177,7 +178,7 @@ func TestOnlyTheScreeningDropsAnIdleCPU(t *testing.T) {
 			system: system{flags: "link-bandwidth=250MB/s", cpuBusy: 0.1}, cores: []string{"2"}, baselines: 1,
 		},
 		"free": {system: system{flags: fullBatches + "cores=0"}, cores: []string{"0"}, baselines: 1},
-	} {
+	}, "idle") {
 		r, jobs := tt.system.explain(t)
 		assert.Equal(t, tt.cores, valuesOf(jobs, "cores"), name)
 		assert.Len(t, slices.DeleteFunc(jobs, func(j lab.Job) bool { return !j.Variant.Baseline }), tt.baselines, name)

@@ -11,11 +11,12 @@ import (
 
 // No study advises a setting that leaves a follower behind, although it is faster for the clients.
 func TestFollowerFallsBehind(t *testing.T) {
+	testutil.SkipIfShort(t)
 	truth := groundTruth{
 		Throughput: 100, Deterministic: true, Effects: map[string]float64{"shards=4": 0.3}, SlowFollower: "shards=4",
 	}
 	const fallsBehind = "shards=4 has a follower that falls behind"
-	for _, tt := range testutil.FewIfShort(t, []struct {
+	for _, tt := range []struct {
 		args, want string
 		code       int
 	}{
@@ -24,7 +25,7 @@ func TestFollowerFallsBehind(t *testing.T) {
 		{args: "quick --vary shards=1,4 --vary cache=off,large", want: fallsBehind},
 		{args: "quick --vary shards=1,4 --max-regression 20%", want: "REGRESSION: .*node 2 was .* behind", code: 3},
 		{args: "--set shards=4", want: "Throughput .* has a follower that falls behind", code: 1},
-	}) {
+	} {
 		t.Run(tt.args, func(t *testing.T) {
 			o := runCommand(t, truth, 1, tt.args+" --set target=replicated --set op=put --set clients=4 --duration 4s")
 			report := strings.Join(strings.Fields(o.stdout), " ")

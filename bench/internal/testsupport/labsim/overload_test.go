@@ -257,6 +257,7 @@ func TestLackOfClientsIsNoOverloadOfTheCluster(t *testing.T) {
 
 // The link is full, but too few operations complete to show a trend.
 func TestUnsentOperationsAreNeverSustained(t *testing.T) {
+	testutil.SkipIfShort(t)
 	o, run := runSimulation(t, "--seed 1 --keys 1 --link-delay 1ms --link-bandwidth 64kB/s --value-size 64KiB "+
 		"-c 1 --rate 5 --arrivals even -d 1s --warmup 0")
 	require.NotZero(t, run.Trials[0].Backlog)

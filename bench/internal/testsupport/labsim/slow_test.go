@@ -46,9 +46,10 @@ func TestSlowVariantIsMeasured(t *testing.T) {
 
 // The window of 1 s holds no response, and that of 6 s two for each client, which bounds the loss.
 func TestShortWindowGivesAtMostABound(t *testing.T) {
+	testutil.SkipIfShort(t)
 	truth := slowPuts(70*time.Millisecond, 2600*time.Millisecond)
 	rows := []string{"old,new -d 6s", "new,old -d 6s", "old,new -d 1s", "new,old -d 1s"}
-	for _, flags := range testutil.FewIfShort(t, rows) {
+	for _, flags := range rows {
 		args := "--clients 2 --slices off --repetitions 4 --vary build=" + flags
 		o := runCommand(t, truth, 1, args)
 		want := `=> (Use|Keep) build=old\. (With new, .*|It has) at least `
@@ -91,6 +92,7 @@ func TestGateWithAShortWindow(t *testing.T) {
 // The gets complete, but each put takes longer than the window. No output may have a rate, or a cost per
 // operation, which rests on the same count.
 func TestWindowShorterThanAPutHasNoRates(t *testing.T) {
+	testutil.SkipIfShort(t)
 	truth := groundTruth{Throughput: 500, PutDelay: map[string]time.Duration{"build=old": 2 * time.Second}}
 	const load = "--op mixed --read-ratio 0.99 --keys 32 --clients 64 --warmup 500ms -d 500ms --slices off "
 	for _, args := range []string{"--set build=old", "--vary build=old,new --repetitions 4"} {
@@ -119,6 +121,7 @@ func TestStallIsNotAShortWindow(t *testing.T) {
 }
 
 func TestSlowBuildsOfAGateGetTheSameDurations(t *testing.T) {
+	testutil.SkipIfShort(t)
 	for _, slices := range []string{"off", "long"} {
 		truth := slowPuts(410*time.Millisecond, 290*time.Millisecond)
 		run := record(t, truth, twoBuilds+" --max-regression 5% --repetitions 4 --slices "+slices)
@@ -135,6 +138,7 @@ func TestSlowBuildsOfAGateGetTheSameDurations(t *testing.T) {
 
 // Each window of the new build has three bursts in one half, and four in the other.
 func TestBurstsAreNotDrift(t *testing.T) {
+	testutil.SkipIfShort(t)
 	truth := slowPuts(290*time.Millisecond, 2600*time.Millisecond)
 	o := runCommand(t, truth, 1, twoBuilds+" --slices off")
 	assert.Equal(t, answer.KeepBaseline, o.results[0].Results[0].Kind, o.stdout)
@@ -143,6 +147,7 @@ func TestBurstsAreNotDrift(t *testing.T) {
 
 // Pauses leave few operations per client, which means neither a slow store nor a stalled one.
 func TestThinkTimeIsNotLatency(t *testing.T) {
+	testutil.SkipIfShort(t)
 	truth := slowPuts(10*time.Millisecond, 10*time.Millisecond)
 	run := record(t, truth, "--clients 200 --think-time 1s -d 2s --repetitions 1 --vary build=old,new")
 	for _, trial := range run.Trials {

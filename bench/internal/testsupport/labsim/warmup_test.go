@@ -53,15 +53,16 @@ func TestEachBuildOfAGateIsWarm(t *testing.T) {
 
 // A variant that never reaches a steady state is not compared, and the report says why.
 func TestColdVariantIsNotCompared(t *testing.T) {
+	testutil.SkipIfShort(t)
 	neverSteady := func(age time.Duration) float64 { return 4 / (1 + age.Seconds()/10) }
 	truth := groundTruth{Throughput: 100, Deterministic: true, Cold: "build=new", ColdSlowdown: neverSteady}
-	for _, c := range testutil.FewIfShort(t, []struct {
+	for _, c := range []struct {
 		flags, says string
 		code        int
 	}{
 		{says: `Inconclusive: build=new was not warmed up.* Run longer trials .* --warmup \d`},
 		{flags: " --max-regression 5%", says: "INCONCLUSIVE: not comparable: build=new was not warmed up", code: 4},
-	}) {
+	} {
 		o := runCommand(t, truth, 1, twoBuilds+" --duration 4s --slices long"+c.flags)
 		require.Regexp(t, c.says, o.report())
 		assert.Equal(t, c.code, o.code, o.stdout)
