@@ -21,13 +21,13 @@ func showOnTerminal(t *testing.T, d Document) string {
 	if err != nil {
 		t.Skipf("skipped because it needs a pseudo-terminal: %v", err)
 	}
-	defer screen.Close()
+	defer func() { _ = screen.Close() }()
 	require.NoError(t, unix.IoctlSetPointerInt(int(screen.Fd()), unix.TIOCSPTLCK, 0))
 	number, err := unix.IoctlGetUint32(int(screen.Fd()), unix.TIOCGPTN)
 	require.NoError(t, err)
 	out, err := os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0)
 	require.NoError(t, err)
-	defer out.Close()
+	defer func() { _ = out.Close() }()
 
 	require.NoError(t, d.WriteText(printable.NewWriter(out)))
 	_, err = out.WriteString("$")
