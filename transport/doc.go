@@ -41,9 +41,14 @@
 // because a larger entry would stall replication. A snapshot may have any size, and arrives with its data
 // in the follower's Ready. The package's example is a complete program.
 //
-// When you have applied a change of the members, call [Transport.SetPeers] again. A node that you leave
-// out can then write nothing. A node that joins must be able to respond to its leader, so set
-// [NodeHandler.Address] on all nodes. [Transport.PeerStats] says why a peer is not reached.
+// Call [Transport.SetPeers] with the members that you know of when the node starts, and again whenever you
+// have applied a change of them. A node that you leave out can then write nothing. A node that joins may
+// know no members, but must be able to respond to its leader, so set [NodeHandler.Address] on all nodes.
+// [Transport.PeerStats] says why a peer is not reached.
+//
+// After a restart, the transport still accepts proposals only from members, but can't tell a removed node
+// from a new leader. Raft's PreVote, CheckQuorum and StepDownOnRemoval keep such a node from disturbing the
+// cluster. To shut it out again, name it in one call of SetPeers, and leave it out of the next.
 //
 // Connections are plaintext, and anyone can pose as a peer, unless you set [Config.TLS]. Add
 // [Config.CanActAs] to tie each certificate to its node, by a DNS name or a SPIFFE ID:

@@ -116,6 +116,12 @@ func (s serviceTLS) server() *tls.Config {
 
 func (s serviceTLS) client(serverID uint64) *tls.Config {
 	cfg := s.base.Clone()
+	if len(cfg.Certificates) == 1 && cfg.GetClientCertificate == nil {
+		// crypto/tls would withhold a certificate from another CA, and the error would say that there is none.
+		cfg.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			return &cfg.Certificates[0], nil
+		}
+	}
 	if s.canActAs == nil {
 		return cfg
 	}

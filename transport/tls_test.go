@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
+	"crypto/x509/pkix"
 	"errors"
 	"fmt"
 	"math/big"
@@ -37,7 +38,9 @@ func issue(t *testing.T, template *x509.Certificate, issuer *tls.Certificate) *t
 
 func newCA(t *testing.T) *tls.Certificate {
 	t.Helper()
-	return issue(t, &x509.Certificate{IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign}, nil)
+	return issue(t, &x509.Certificate{
+		Subject: pkix.Name{CommonName: rand.Text()}, IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
+	}, nil)
 }
 
 func spiffeID(id uint64) *url.URL {
