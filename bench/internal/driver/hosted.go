@@ -262,12 +262,9 @@ func (n *hostedNode) status(ctx context.Context) (target.Status, error) {
 	return st, nil
 }
 
-// rankOfCalls returns the rank in which the node has accepted the requests that it may never complete. A server can
-// step down while it is stalled, and hold them until its own timeout.
+// rankOfCalls returns the rank in which the node has accepted the requests that it may never complete. Even a node
+// that has stepped down may hold them, until its own timeout or for good.
 func (n *hostedNode) rankOfCalls() uint64 {
-	if n.code.process() == nil {
-		return n.rank.Load()
-	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.highestRank

@@ -263,14 +263,31 @@ func (cutOffLeader) Put(ctx context.Context, _, _ []byte) error {
 	return ctx.Err()
 }
 
+// resigningLeader steps down at a given time, and still holds its puts.
+type resigningLeader struct {
+	cutOffLeader
+
+	stepsDown time.Time
+}
+
+func (n resigningLeader) Status() target.Status {
+	return target.Status{IsLeader: time.Now().Before(n.stepsDown), Term: 1}
+}
+
 func TestDirectClientLeavesADeposedLeader(t *testing.T) {
+	t.Run("that still leads", func(t *testing.T) { testLeavesADeposedLeader(t, time.Hour) })
+	t.Run("that has stepped down", func(t *testing.T) { testLeavesADeposedLeader(t, 500*time.Millisecond) })
+}
+
+func testLeavesADeposedLeader(t *testing.T, tenure time.Duration) {
 	testutil.InVirtualTime(t, func(t *testing.T) {
 		var sc script
 		system := sc.system(nil)
 		start := system.StartNode
 		system.StartNode = func(h *target.Host) (target.Node, error) {
 			if h.ID == 1 {
-				return cutOffLeader{scriptedNode{script: &sc, id: 1}}, nil
+				node := cutOffLeader{scriptedNode{script: &sc, id: 1}}
+				return resigningLeader{cutOffLeader: node, stepsDown: time.Now().Add(tenure)}, nil
 			}
 			return start(h)
 		}
