@@ -21,6 +21,7 @@ type plantedBug struct {
 	adapter, name string
 	edits         []string // pairs of a text that occurs once in the adapter, and its replacement
 	violation     string   // that --verify must report; empty if the copy is correct
+	skipsFailover bool     // saves the time of the runs that cannot find the bug
 }
 
 func (b plantedBug) target() string { return b.adapter + "-" + b.name }
@@ -29,7 +30,13 @@ const (
 	notDurable      = "acknowledged before a quorum had synced them"
 	lostPuts        = "a node has lost or repeated puts"
 	notLinearizable = "are not linearizable"
+	lostWrite       = "(has an older value than the one that was acknowledged|" + notDurable + ")"
+	differentState  = "the replicas have diverged: at applied index"
 )
+
+// etcdraftOptions replaces the options that the documented check has for hashicorp.
+const etcdraftOptions = "options='--set snapshot-count=100 --set snapshot-catchup-entries=10 " +
+	"--set CheckQuorum=true --set PreVote=true'"
 
 // onHashicorpFollowers returns the edits that make a follower execute a statement in place of Sync.
 func onHashicorpFollowers(statement string) []string {
@@ -67,6 +74,17 @@ var plantedBugs = []plantedBug{
 		adapter: "hashicorp", name: "no-barrier", violation: notLinearizable,
 		edits: []string{"if n.readableTerm.Load() != term {", "if false {"},
 	},
+	{
+		adapter: "hashicorp", name: "ignores-lost-leadership", violation: lostWrite, skipsFailover: true,
+		edits: []string{
+			"last.Error(); err != nil {",
+			"last.Error(); errors.Is(err, raft.ErrLeadershipLost) {\nreturn nil\n} else if err != nil {",
+		},
+	},
+	{
+		adapter: "hashicorp", name: "restore-drops-keys", violation: differentState, skipsFailover: true,
+		edits: []string{"m.data = s.Data", "clear(m.data)"},
+	},
 
 	{adapter: "etcdraft", name: "correct"},
 	{
@@ -91,6 +109,16 @@ var plantedBugs = []plantedBug{
 	{
 		adapter: "etcdraft", name: "no-read-index", violation: notLinearizable,
 		edits: []string{"		err = n.readIndex(ctx)\n", ""},
+	},
+	{
+		adapter: "etcdraft", name: "ignores-lost-leadership", violation: lostWrite, skipsFailover: true,
+		edits: []string{
+			"return o.index, o.err", "if errors.Is(o.err, errNotLeader) {\nreturn 0, nil\n}\nreturn o.index, o.err",
+		},
+	},
+	{
+		adapter: "etcdraft", name: "restore-drops-keys", violation: differentState, skipsFailover: true,
+		edits: []string{"m.contents = c", "clear(c.Data)\nm.contents = c"},
 	},
 }
 
@@ -173,6 +201,12 @@ func TestDocumentedCheckFindsPlantedBugs(t *testing.T) {
 	for _, bug := range plantedBugs {
 		t.Run(bug.target(), func(t *testing.T) {
 			script := strings.ReplaceAll(commands, "--target hashicorp", "--seed 1 --target "+bug.target())
+			if bug.adapter == "etcdraft" {
+				script = regexp.MustCompile(`(?m)^options=.*`).ReplaceAllString(script, etcdraftOptions)
+			}
+			if bug.skipsFailover {
+				script = regexp.MustCompile(`.*\$failover.*`).ReplaceAllString(script, "")
+			}
 			check := exec.CommandContext(t.Context(), "sh", "-ec", script)
 			check.Dir = t.TempDir()
 			require.NoError(t, os.Symlink(program, filepath.Join(check.Dir, "mybench")))
