@@ -199,7 +199,7 @@ func connectTransport(b *testing.B, p *nodePair) {
 	var transports []*transport.Transport
 	var peers []transport.Peer
 	for _, id := range []uint64{leaderID, followerID} {
-		listener, err := net.Listen("tcp", "127.0.0.1:0")
+		listener, err := new(net.ListenConfig).Listen(b.Context(), "tcp", "127.0.0.1:0")
 		require.NoError(b, err)
 		quiet := transport.Config{Logger: slog.New(slog.DiscardHandler)}
 		t := transport.New(quiet, transport.NodeHandler{ID: id, Node: p})
