@@ -131,12 +131,8 @@ func (e *entry) overviewSection() doc.Section {
 		return section
 	}
 	section.Link = reportURL(e.name)
-	section.Blocks = append(section.Blocks, e.overview.Summary(section.Link))
 	for _, r := range e.reports {
-		if r.Progress != nil {
-			section.Blocks = append(section.Blocks, status(r))
-		}
-		section.Blocks = append(section.Blocks, page.Violations(r.Run))
+		section.Blocks = append(section.Blocks, status(r), page.Violations(r.Run))
 	}
 	section.Blocks = append(section.Blocks, e.properties())
 	return section
