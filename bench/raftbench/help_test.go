@@ -88,7 +88,7 @@ func TestEveryExperimentIsInAGroup(t *testing.T) {
 	}
 	// These repeat the question of another.
 	names = append(names, "load", "quick")
-	for _, part := range overview.Parts[1:] {
+	for _, part := range overview.Parts {
 		names = append(names, part.Experiment)
 	}
 	assert.ElementsMatch(t, experiment.Names(), names, "list B is from experimentGroups")

@@ -33,7 +33,7 @@ func newOverviewCommand(targets *driver.Registry) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "overview",
 		Short: "Measure throughput, latency, batching and chunking",
-		Long: "Measure throughput, latency, batching and chunking, in under three minutes.\n\n" +
+		Long: "Measure throughput, latency, batching and chunking, in about two minutes.\n\n" +
 			"It prints the result of each part as soon as the part ends, and writes one HTML report with charts and CPU " +
 			`profiles. Settings apply to all parts, and a part that they make pointless is skipped. ` +
 			`The defaults below hold where a part does not choose a value. For the exit codes, see "help run".`,

@@ -109,20 +109,20 @@ func TestOverviewSkipsPointlessParts(t *testing.T) {
 	for settings, want := range map[string]string{
 		"storage=wal nodes=5": "^$",
 		"topology=in-process": "^$",
+		"storage=memory":      "^$",
 
-		"link-delay=5ms":         "^mixed-sizes: it has its own conditions; to change link-delay, [^;]*;$",
+		"link-delay=5ms":         "^chunking: it has its own conditions; to change link-delay, [^;]*;$",
 		"batching=none":          "^batching: it has its own conditions; to change batching, [^;]*;$",
-		"storage=memory":         "^append-size: [^;]*;[^;]*;$",
-		"workload=ycsb-a":        "^batching: .*;append-size: .*;chunking: .* workload, .*;message-limit: ",
-		"clients=8":              "^append-size: .* clients, .*;chunking: .*;message-limit: .*;mixed-sizes: ",
-		"value-size=1KiB":        "^append-size: .*;chunking: .*;message-limit: .*;mixed-sizes: ",
+		"workload=ycsb-a":        "^batching: .*;message-limit: .* workload, .*;chunking: ",
+		"clients=8":              "^message-limit: .* clients, .*;chunking: [^;]*;[^;]*;$",
+		"value-size=1KiB":        "^message-limit: .*;chunking: [^;]*;[^;]*;$",
 		"chunk-size=64KiB":       "^message-limit: .*;chunk-size: it has its own conditions; to change chunk-size, [^;]*;$",
-		"max-message-size=16KiB": "^chunking: .*;message-limit: .*;chunk-size: .*max-message-size",
-		"chunking=none":          "^chunking: .*;message-limit: .*;chunk-size: ",
-		"chunking=paced":         "^chunking: .*;mixed-sizes: it has its own conditions; to change chunking, [^;]*;$",
-		"op=get":                 "^batching: .*;chunk-size: .* op, .*;mixed-sizes: ",
+		"max-message-size=16KiB": "^message-limit: .*;chunking: .*;chunk-size: .*max-message-size",
+		"chunking=none":          "^message-limit: .*;chunking: .*;chunk-size: ",
+		"chunking=paced":         "^message-limit: .*;chunking: it has its own conditions; to change chunking, [^;]*;$",
+		"op=get":                 "^batching: .*;chunking: .*;chunk-size: .* op, ",
 		"rate=100":               "^batching: .*;chunk-size: .* rate, ",
-		"nodes=1":                "^append-size: .* followers.*;chunking: .*;message-limit: .*;mixed-sizes: ",
+		"nodes=1":                "^message-limit: .* one node",
 	} {
 		_, plan, err := planOverviewWith(t, settings)
 		require.NoError(t, err, settings)
@@ -167,25 +167,19 @@ func TestCopyOfAnExperimentReportsLikeItsPart(t *testing.T) {
 	t.Chdir(t.TempDir())
 	original := overview.Parts
 	t.Cleanup(func() { overview.Parts = original })
-	overview.Parts = []overview.Part{{ID: "mixed-sizes", Experiment: "mixed-sizes-short"}}
-	code, part, stderr := raftbench(t.Context(), "overview", "--seed", "1", "--duration", "2s")
+	overview.Parts = []overview.Part{{ID: "chunking", Experiment: "chunking-short"}}
+	code, part, stderr := raftbench(t.Context(), "overview", "--seed", "1")
 	require.Equal(t, exitDone, code, stderr)
 
-	_, source, _ := raftbench(t.Context(), "show", "mixed-sizes-short")
-	code, own, stderr := raftbench(t.Context(), "run", experimentFile(t, source), "--seed", "1", "--duration", "2s")
+	_, source, _ := raftbench(t.Context(), "show", "chunking-short")
+	code, own, stderr := raftbench(t.Context(), "run", experimentFile(t, source), "--seed", "1")
 	require.Equal(t, exitDone, code, stderr)
 
-	// Goroutines are not scheduled alike in two simulations. Only trials that differ have an interval, and its
-	// column then takes the room of another, so a table is compared by what identifies and judges its rows.
-	figures := regexp.MustCompile(`[\d.]+`)
-	const conclusion = `(?s)(=> .*?an fsync\.)\n`
-	const table = `(?m)^ +(chunking +small-p99 +change) .*advice\n +(fragment) .* (\w+)\n +(paced) .* (\w+)\n`
-	for _, pattern := range []string{conclusion, table} {
-		excerpt := func(text string) string {
-			groups := regexp.MustCompile(pattern).FindStringSubmatch(text)
-			require.NotEmpty(t, groups, text)
-			return unwrap(figures.ReplaceAllString(strings.Join(groups[1:], " "), "N"))
-		}
-		assert.Equal(t, excerpt(part), excerpt(own))
+	// Goroutines are not scheduled alike in two simulations, so the comparisons may differ a little.
+	conclusion := func(text string) string {
+		found := regexp.MustCompile(`=> .*? a large one\.`).FindString(unwrap(text))
+		require.Contains(t, found, "Use chunking=paced if small writes share a slow link with large ones.", text)
+		return regexp.MustCompile(`throughput is [^%]*%( lower| higher)?|[\d.]+%`).ReplaceAllString(found, "N")
 	}
+	assert.Equal(t, conclusion(part), conclusion(own))
 }

@@ -24,6 +24,16 @@ func (m *Matrix) isBaseline(v *Variant) bool {
 	return !slices.ContainsFunc(fields, differs)
 }
 
+// isReference reports whether a baseline has a value that is neither the default nor the user's choice.
+func (m *Matrix) isReference(v *Variant) bool {
+	e := m.experiment
+	defaults := e.vocabulary.defaults(v.settings.Target).effective()
+	return slices.ContainsFunc(e.Baseline, func(f param.Field) bool {
+		isChosen := e.IsExplicit(f.Name) || param.IsWorkload(f.Name) || !v.Uses(f.Name)
+		return !isChosen && setting.InBytes(v.settings.Get(f.Name)) != setting.InBytes(defaults.Get(f.Name))
+	})
+}
+
 // checkBaseline returns a usage error if the experiment names a baseline that no variant matches,
 // unless an override is to blame.
 func (m *Matrix) checkBaseline() error {

@@ -15,7 +15,7 @@ import (
 	"raftlab/kv/setting"
 )
 
-// This file has what an experiment adds to its report: labels, reasons and columns.
+// This file has what an experiment adds to its report: labels, exceptions, reasons and columns.
 
 // label has a few words for a value of an axis.
 type label struct {
@@ -61,18 +61,32 @@ func (l *reasonEntries) UnmarshalYAML(n *yaml.Node) error {
 	return n.Decode(&(*l)[0])
 }
 
-// resolveNotes validates the labels, reasons, columns and assumptions of a document whose variants are known.
-func (d *document) resolveNotes() error {
+// resolveLabels validates entries of the form "NAME=VALUE: TEXT".
+func (d *document) resolveLabels(entries axisList) ([]label, error) {
 	e, v := &d.Experiment, d.vocabulary
-	for _, entry := range d.Labels {
+	var labels []label
+	for _, entry := range entries {
 		key, text, _ := strings.Cut(entry.Key, "=")
 		value, err := v.canonical(key, text)
 		f := param.Field{Name: v.spell(key), Value: value}
 		if err != nil || len(entry.Values) > 1 || !slices.Contains(slices.Concat(e.combinations()...), f) {
-			return fmt.Errorf(`line %d: cannot label %q; expected "NAME=VALUE: TEXT" for a value that the experiment varies`,
+			return nil, fmt.Errorf(
+				`line %d: cannot label %q; expected "NAME=VALUE: TEXT" for a value that the experiment varies`,
 				entry.Line, entry.Key)
 		}
-		e.labels = append(e.labels, label{Field: f, text: entry.Values[0]})
+		labels = append(labels, label{Field: f, text: entry.Values[0]})
+	}
+	return labels, nil
+}
+
+// resolveNotes validates the notes and the assumptions of a document whose variants are known.
+func (d *document) resolveNotes() (err error) {
+	e, v := &d.Experiment, d.vocabulary
+	if e.labels, err = d.resolveLabels(d.Labels); err != nil {
+		return err
+	}
+	if e.exceptions, err = d.resolveLabels(d.Exceptions); err != nil {
+		return err
 	}
 	for _, entry := range d.Reasons {
 		use, useErr := entry.Use.fields(v)
@@ -142,9 +156,9 @@ func (e *Experiment) Reasons() []results.Reason {
 	return e.reasons
 }
 
-// labelVariants sets [results.Variant.Labels], unless the experiment has a [Experiment.BrokenAssumption].
+// labelVariants sets the Labels and the Exception of each variant, unless there is a [Experiment.BrokenAssumption].
 func (m *Matrix) labelVariants() {
-	if len(m.experiment.labels) == 0 || m.experiment.BrokenAssumption() != "" {
+	if len(m.experiment.labels)+len(m.experiment.exceptions) == 0 || m.experiment.BrokenAssumption() != "" {
 		return
 	}
 	for _, v := range m.Measured() {
@@ -152,6 +166,11 @@ func (m *Matrix) labelVariants() {
 		for _, l := range m.experiment.labels {
 			if v.Params[l.Name] == l.Value {
 				v.Labels[l.Name] = l.text
+			}
+		}
+		for _, l := range m.experiment.exceptions {
+			if v.Params[l.Name] == l.Value {
+				v.Exception = l.text
 			}
 		}
 	}

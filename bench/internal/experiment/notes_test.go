@@ -96,3 +96,26 @@ func TestCopyOfABuiltInExperimentIsMeasuredAlike(t *testing.T) {
 		assert.False(t, own.IsExplicit("repetitions"), file)
 	}
 }
+
+// A report says to keep only what the user has: the defaults, the first values of a flag, or a baseline of their own.
+func TestOnlyABuiltInBaselineCanBeAMereReference(t *testing.T) {
+	isCurrent := func(e *Experiment) bool {
+		m, err := Expand(e)
+		require.NoError(t, err)
+		return m.Variant(m.Design.Groups[0].Baseline).IsCurrent()
+	}
+	for name, want := range map[string]bool{"chunk-size-short": true, "message-limit": false, "lanes": false} {
+		e, err := Load(name, NewRegistry())
+		require.NoError(t, err)
+		assert.Equal(t, want, isCurrent(e), name)
+	}
+
+	listed, err := Load("chunk-size-short", NewRegistry())
+	require.NoError(t, err)
+	require.NoError(t, listed.SetVary("chunk-size", []string{"64KiB", "1MiB"}))
+	assert.True(t, isCurrent(listed))
+
+	own, err := Parse([]byte(annotated+"baseline: {append-size: 2KiB}"), "mine.yaml", NewRegistry())
+	require.NoError(t, err)
+	assert.True(t, isCurrent(own))
+}

@@ -44,6 +44,7 @@ func TestParse(t *testing.T) {
 			ProfileVariants: ProfilePair,
 		},
 		MeasureOrigins: map[string]Origin{},
+		HasOwnWindow:   true,
 	}
 	assert.Empty(t, cmp.Diff(want, parse(t, sampleYAML), cmpopts.IgnoreUnexported(Experiment{}),
 		cmpopts.IgnoreFields(Assignment{}, "Line")), "(-want +got)")
@@ -52,7 +53,7 @@ func TestParse(t *testing.T) {
 func TestParseErrors(t *testing.T) {
 	const (
 		validKeys = "; the valid keys are name, question, subject, fixed, vary, include, baseline, group-by, " +
-			"descriptive, pairs, metric, columns, labels, reasons, assumes, adaptive, measure"
+			"descriptive, pairs, metric, columns, labels, exceptions, reasons, assumes, adaptive, measure"
 		validMeasureKeys = "; the valid keys are warmup, duration, repetitions, slices, interval, " +
 			"profile-duration, profile-variants, profile-kind"
 		validMetrics = " is not one of auto, ops/s, MB/s, p50, p90, p99, p99.9, max, catch-up, downtime, leader-cpu, " +

@@ -11,8 +11,8 @@ import (
 )
 
 // Conclusions returns what a report leads with: a verdict, a headline for the whole run, or else the
-// conclusion of each result, after any overall one. Identical conclusions are merged. A large share of
-// failed operations precedes everything but a verdict.
+// conclusion of each result, after any overall one. Identical conclusions are merged, and exceptions follow
+// their rule. A large share of failed operations precedes everything but a verdict.
 func (r *Report) Conclusions() []doc.Conclusion {
 	switch f := &r.Findings; {
 	case f.Verdict != "":
@@ -45,6 +45,13 @@ func (r *Report) overallConclusion() doc.Conclusion {
 // conclusionsOfResults returns the distinct conclusions of the results, each with its conditions.
 func (r *Report) conclusionsOfResults() []doc.Conclusion {
 	all := r.Answer.Results
+	if len(all) > 1 && r.ExceptionOf(&all[1]) != "" {
+		rule := r.Findings.Conclusion(0)
+		for n := 1; n < len(all); n++ {
+			rule.Exceptions = append(rule.Exceptions, r.Findings.Conclusion(n).Statement())
+		}
+		return []doc.Conclusion{rule}
+	}
 	anyComparison := slices.ContainsFunc(all, isComparison)
 	var merged []doc.Conclusion
 	for n, result := range all {
@@ -79,6 +86,23 @@ func (r *Report) conclusionsOfResults() []doc.Conclusion {
 		merged[0].Conditions = nil
 	}
 	return merged
+}
+
+// ExceptionOf says when a result applies, in a clause that can follow "if". It returns "" unless the first result
+// of the run is the rule, and the experiment calls all others exceptions.
+func (r *Report) ExceptionOf(result *answer.Result) string {
+	when := func(result *answer.Result) string {
+		if len(result.Rows) == 0 {
+			return ""
+		}
+		return r.Run.Variant(result.Rows[0].Variant).Exception
+	}
+	for n := range r.Answer.Results {
+		if isRule := when(&r.Answer.Results[n]) == ""; isRule != (n == 0) {
+			return ""
+		}
+	}
+	return when(result)
 }
 
 // isComparison reports whether a result says more than the value of a single variant.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 
+	"raftlab/bench/internal/analysis/answer"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/phrase"
@@ -62,7 +63,18 @@ func (r *Report) Conditions() Conditions {
 		c.TimeUnderLoad = total + " under load"
 	}
 	c.TrialsWithWarmup = describeTrials(r.Run, total)
+	if r.HasIntervalsFromSlices() {
+		c.TrialsWithWarmup += "; the intervals come from their time slices"
+	}
 	return c
+}
+
+// HasIntervalsFromSlices reports whether a comparison has an interval although its repetitions alone are too few.
+func (r *Report) HasIntervalsFromSlices() bool {
+	return slices.ContainsFunc(r.Answer.Results, func(result answer.Result) bool {
+		hasInterval := func(c answer.Comparison) bool { return c.Ratio.HasInterval() }
+		return result.Repetitions < stats.MinRepetitions && slices.ContainsFunc(result.Comparisons(), hasInterval)
+	})
 }
 
 // BesidesPresets returns the Settings for which the name of no preset stands.

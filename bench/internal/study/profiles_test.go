@@ -74,7 +74,7 @@ func TestOverviewProfilesLongEnough(t *testing.T) {
 		trial.Stages = &results.Stages{Leader: 1}
 		trial.Processes = map[string]results.Process{"node1": {CPUS: 0.8 * trial.WindowS}}
 	}}
-	l.Run(t, newRunner(t, "throughput"))
+	l.Run(t, newRunner(t, "throughput-short"))
 	assert.Greater(t, 73*window.Seconds(), float64(results.MinProfileSamples))
 }
 

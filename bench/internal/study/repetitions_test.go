@@ -61,7 +61,7 @@ func TestScheduleFitsMemory(t *testing.T) {
 	}{
 		{experiment: "chunk-size-short", size: "4MiB", gib: 16, batches: 1},
 		{experiment: "chunk-size-short", size: "4MiB", gib: 2, batches: 2},
-		{experiment: "chunk-size-short", size: "4MiB", gib: 1, batches: 6},
+		{experiment: "chunk-size-short", size: "4MiB", gib: 1, batches: 5},
 		{experiment: "quick", size: "256", gib: 1, batches: 7},
 		{experiment: "quick", size: "63MiB", gib: 1},
 	} {

@@ -24,9 +24,12 @@ type Result struct {
 	Rows []Row `json:"rows"`
 	// Best is the ID of the first variant to use, or of the load at which throughput saturates. Among
 	// variants that do not differ significantly, it is the one with the fewest changes from the
-	// baseline. If no variant is to be used, it is only the one to examine further, and results.json
-	// omits it. It is empty if Baseline is.
+	// baseline, unless there is a CPUSaving. If no variant is to be used, it is only the one to examine
+	// further, and results.json omits it. It is empty if Baseline is.
 	Best string `json:"best"`
+	// CPUSaving is set if Best needs clearly less of the leader's CPU time than the variant that would
+	// otherwise be advised. It compares these two.
+	CPUSaving *Comparison `json:"cpu_saving,omitempty"`
 	// Pair is the deciding pair: the comparison that the conclusion quotes, and that the sequence diagram and
 	// the profiles explain. It is nil if nothing was compared, or if the group is descriptive and declares none.
 	Pair *Comparison `json:"pair,omitempty"`

@@ -33,8 +33,26 @@ func (j *judge) advise(r *answer.Result) {
 		r.Row(id).Judgment = judgment
 	}
 	r.Best = cmp.Or(best, r.Baseline)
+	j.preferLessCPU(r)
 	r.Kind = kindOfAdvice(r, j.Run)
 	j.findLargeEnough(r)
+}
+
+// preferLessCPU replaces the variant that would be advised with one that is as good, if that needs clearly less CPU
+// time. An explanation is about what helps its load, so it has no such preference.
+func (j *judge) preferLessCPU(r *answer.Result) {
+	good := answer.VariantsOf(r.With(answer.Use))
+	if len(good) < 2 || j.Run.Experiment.Explanation != nil {
+		return
+	}
+	usual := xslices.Prefer(good, func(id string) bool { return id == r.Baseline })
+	for _, c := range j.Compare(results.MetricLeaderCPU, stats.Confidence, usual, good...) {
+		isClear := c.Verdict == stats.Better && c.Ratio.HasInterval() && c.Ratio.Hi < 1-stats.EquivalenceMargin
+		if isClear && (r.CPUSaving == nil || c.Ratio.Center < r.CPUSaving.Ratio.Center) {
+			r.Best = c.Variant
+			r.CPUSaving = &c
+		}
+	}
 }
 
 // advisableVariants returns the variants that have not failed and that a user could choose. It judges the rows of
@@ -125,13 +143,13 @@ func (j *judge) hidesCost(v, w *analysis.Samples) bool {
 }
 
 // kindOfAdvice returns the kind of a result whose rows have their advice. "Keep" is for a baseline that the
-// experiment names.
+// user has already.
 func kindOfAdvice(r *answer.Result, run *results.Run) answer.Kind {
 	good := r.With(answer.Use)
 	isUnknown := len(r.UndecidedFor(answer.ReasonFewRepetitions, answer.ReasonNotComparable)) > 0
 	open := len(r.With(answer.Undecided)) - len(r.UndecidedFor(answer.ReasonNotASetting))
 	switch {
-	case len(good) == 1 && good[0].Variant == r.Baseline && run.Variant(r.Baseline).Baseline:
+	case len(good) == 1 && good[0].Variant == r.Baseline && run.Variant(r.Baseline).IsCurrent():
 		return answer.KeepBaseline
 	case len(good) > 0:
 		return answer.UseGood

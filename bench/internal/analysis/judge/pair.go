@@ -13,7 +13,7 @@ import (
 
 // decidingPair returns the value of [answer.Result.Pair] for a result whose rows are complete. It is the only function
 // that chooses among comparisons. Of those that serve equally well, it prefers one that differs in a single
-// change, so that the difference has a single cause.
+// change, so that the difference has a single cause, and then one whose loss the experiment explains.
 func decidingPair(run *results.Run, r *answer.Result) *answer.Comparison {
 	candidates := pairCandidates(run, r)
 	if len(candidates) == 0 {
@@ -23,7 +23,15 @@ func decidingPair(run *results.Run, r *answer.Result) *answer.Comparison {
 		group := run.VariantsOf(run.Design.GroupOf(c.Variant))
 		return design.CountChanges(run.Experiment.Axes, group, run.Variant(c.Variant), run.Variant(c.Baseline)) == 1
 	}
-	return new(xslices.Prefer(candidates, isOneChange))
+	isExplained := func(c answer.Comparison) bool {
+		return r.Avoids(c.Variant) && slices.ContainsFunc(run.Experiment.Reasons, func(reason results.Reason) bool {
+			return len(reason.Avoid) > 0 && run.Variant(c.Variant).Matches(reason.Avoid)
+		})
+	}
+	if simple := xslices.Filter(candidates, isOneChange); len(simple) > 0 {
+		candidates = simple
+	}
+	return new(xslices.Prefer(candidates, isExplained))
 }
 
 // pairCandidates returns the comparisons that could decide a result, the most telling first.

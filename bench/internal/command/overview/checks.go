@@ -9,6 +9,7 @@ import (
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/page"
+	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/report/profiles"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/rundir"
@@ -16,40 +17,32 @@ import (
 	"raftlab/internal/printable"
 )
 
-// maxPartWarnings keeps warnings from pushing the results off the screen.
-const maxPartWarnings = 2
-
-// partChecks has what a reader must know to trust one run. It leaves out the warnings that are in
-// shown, and adds its own.
-func partChecks(r *report.Report, shown map[string]bool) doc.Section {
-	var violations, caveats []string
+// partChecks has what invalidates the results of one run, or is missing from them.
+func partChecks(r *report.Report) doc.Section {
+	var violations []string
 	for _, violation := range r.Run.Violations() {
 		violations = append(violations, "VIOLATION: "+violation)
 	}
-	omitted := 0
-	for _, text := range warnings([]*report.Report{r}, false) {
-		switch {
-		case shown[text]:
-		case len(caveats) == maxPartWarnings:
-			omitted++
-		default:
-			shown[text] = true
-			caveats = append(caveats, text)
-		}
-	}
-	if omitted > 0 {
-		caveats = append(caveats, "The HTML report has "+humanize.Plural(omitted, "more warning"))
-	}
 	return doc.InBrief(
 		doc.Note{Severity: doc.Alert, Items: violations},
-		doc.Note{Severity: doc.Warning, Items: append(runProblems(r), caveats...)},
+		doc.Note{Severity: doc.Warning, Items: runProblems(r)},
 	)
+}
+
+// firstWarning has one warning that is not about noise. More would push the results off the screen.
+func firstWarning(o *Overview) doc.Note {
+	all := warnings(o.Reports(), false)
+	if len(all) > 1 {
+		all = []string{phrase.Aside(all[0], "the report has "+humanize.Plural(len(all)-1, "more warning"))}
+	}
+	return doc.Note{Severity: doc.Warning, Items: all}
 }
 
 // briefChecks has what concerns all parts, and says where to find more.
 func briefChecks(o *Overview) doc.Section {
 	return doc.Section{ID: page.ChecksID, Blocks: []doc.Block{
 		doc.Note{Severity: doc.Warning, Items: missingParts(o)},
+		firstWarning(o),
 		noiseLine(o),
 		doc.Note{Severity: doc.Passed, Text: strings.TrimSuffix(readBackCheck(o.Reports()), ".")},
 		doc.Commands{Items: paths(o)},

@@ -33,7 +33,7 @@ func TestNoiseGetsOneLine(t *testing.T) {
 
 	page := renderPage(t, o)
 	assert.Contains(t, page, "the machine was busy")
-	assert.Contains(t, page, ">bin/raftbench run throughput --tls on --repetitions 24<")
+	assert.Contains(t, page, ">bin/raftbench run throughput-short --tls on --repetitions 24<")
 	assert.Contains(t, page, ">bin/raftbench run chunk-size-short --tls on --duration 3s --repetitions 12<")
 	assert.NotContains(t, page, "run chunking-short")
 	assert.NotContains(t, page, "try --")

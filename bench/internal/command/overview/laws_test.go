@@ -59,11 +59,11 @@ func TestOutputsHaveOneAnswer(t *testing.T) {
 		{name: "guarantees", source: "vary: {nodes: [3, 5, 7]}" + measure},
 		{name: "descriptive", source: "vary: {conns: [1, 2, 3]}\ndescriptive: true\npairs: [{conns: [2, 3]}]" + measure},
 		{name: "batching", source: "batching-short", part: batchingID, rareSeeds: []uint64{2071478071}},
-		{name: "appends", source: "append-size-short", part: appendSizeID, rareSeeds: []uint64{71430091}},
+		{name: "appends", source: "append-size-short", part: "append-size", rareSeeds: []uint64{71430091}},
 		{name: "chunking", source: "chunking-short", part: chunkingID, rareSeeds: []uint64{3175198641}},
 		{name: "limits", source: "message-limit-short", part: messageLimitID},
 		{name: "chunk sizes", source: "chunk-size-short", part: chunkSizeID, rareSeeds: []uint64{3065850856}},
-		{name: "mixed sizes", source: "mixed-sizes-short", part: mixedSizesID},
+		{name: "mixed sizes", source: "mixed-sizes-short", part: "mixed-sizes"},
 	}
 	seeds := testutil.SeedsFrom(0, 8)
 	if testing.Short() {
@@ -277,6 +277,14 @@ func (o *outputs) checkConclusions(t *testing.T) {
 		o.checkFigures(t, &result)
 
 		choice := o.choiceOf(&result)
+		if when := o.report.ExceptionOf(&result.Result); when != "" {
+			require.Contains(t, text, " if "+when)
+			text = strings.Replace(text, " if "+when, "", 1)
+			if rule := o.choiceOf(&o.results[0]); choice == "" || rule != "" && o.report.Run.IsSameChoice(choice, rule) {
+				assert.NotRegexp(t, useClause, text, "an exception does not repeat its rule")
+				continue
+			}
+		}
 		require.Equal(t, choice != "", useClause.MatchString(text), text)
 		require.Equal(t, choice == "" && result.Kind == answer.AvoidLosers, avoidClause.MatchString(text), text)
 		if match := useClause.FindStringSubmatch(text); match != nil {
@@ -486,49 +494,20 @@ func (o *outputs) checkDiagramAndProfiles(t *testing.T) {
 	}
 }
 
-// checkOverview checks that a part has the conclusions and the tables of its run, and that the summary agrees.
+// checkOverview checks that a part has the conclusions of its run, and the changes of its tables.
 func (o *outputs) checkOverview(t *testing.T, id string) {
 	t.Helper()
 	overview := overviewOfReport(id, o.report)
-	part, own := overview.Progress().Text(), page.Digest(o.report).Text()
-	for _, table := range tables.Variants(o.report) {
-		printed := doc.Document{Intro: []doc.Block{table}}.Text()
-		assert.Contains(t, part, printed)
-		assert.Contains(t, own, printed)
-	}
+	part := unwrapped(overview.Progress().Text())
 	text := unwrapped(html.UnescapeString(markup.ReplaceAllString(renderPage(t, overview), " ")))
+	assert.Equal(t, 1, strings.Count(part, "=>"), part)
 	for _, result := range o.results {
-		if result.Kind != answer.SingleVariant {
-			assert.Contains(t, unwrapped(part), result.Conclusion)
-			assert.Contains(t, text, result.Conclusion)
-		}
-	}
-
-	rows := overview.Summary("").Rows
-	if len(o.report.Findings.Failures) > 0 {
-		assert.Contains(t, rows[0][0], "no advice")
-		return
-	}
-	assert.Equal(t, results.SimulationOf(o.report.Run).IsTotal(), strings.HasSuffix(rows[0][0], "simulated"))
-	result := statedResult{Result: *o.report.Answer.Combined}
-	chosen := o.report.Run.Variant(o.choiceOf(&result))
-	if result.Kind == answer.Inconclusive {
-		chosen = o.report.Run.Variant(result.Baseline)
-	}
-	table := fmt.Sprint(rowsOf(tables.Variants(o.report)))
-	for _, row := range rows[1:] {
-		name, choice, cost := row[0], row[1], row[2]
-		assert.Contains(t, text, cost)
-		assert.Equal(t, chosen.ID == "", choice == doc.Missing, row)
-		assert.Contains(t, choice, chosen.Key(name).Values())
-		for _, change := range regexp.MustCompile(`[+-][\d.]+%|[\d.]+x`).FindAllString(cost, -1) {
-			assert.Contains(t, table, change, cost)
-		}
-		o.checkFigures(t, &statedResult{Conclusion: cost})
-		if len(rows) == 2 && chosen.ID == result.Baseline { // the only setting has all losers, and no others
-			for _, loser := range result.With(answer.Avoid) {
-				value := o.report.Run.Variant(loser.Variant).ValueOf(name)
-				assert.Regexp(t, `\b`+value+`\b[^:;]*: [^;]*(throughput|latency|worse)`, cost)
+		assert.Contains(t, part, result.Conclusion)
+		assert.Contains(t, text, result.Conclusion)
+		for _, c := range result.Comparisons() {
+			if c.Ratio.HasInterval() {
+				change, interval := phrase.ChangeCells(&c)
+				assert.Contains(t, part, phrase.Join(" ", change, interval), c.Variant)
 			}
 		}
 	}

@@ -1,7 +1,7 @@
 // Package overview reports on the runs of `make bench` together.
 //
-// Each run has a section with the conclusions and the tables of its own report, and a summary says what to choose.
-// Nothing here is particular to one experiment: its labels and its reasons are in its YAML.
+// Each run has a section with the conclusion of its own report, which says what to choose.
+// Nothing here is particular to one experiment: its labels, exceptions and reasons are in its YAML.
 package overview
 
 import (

@@ -2,10 +2,11 @@ package overview
 
 import (
 	"cmp"
-	"fmt"
 	"html"
 	"math"
+	"math/rand/v2"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -34,6 +35,7 @@ import (
 	"raftlab/bench/internal/testsupport/golden"
 	"raftlab/bench/internal/testsupport/reporttest"
 	"raftlab/bench/internal/testsupport/runtest"
+	"raftlab/bench/internal/testsupport/studytest"
 	"raftlab/bench/internal/testsupport/texttest"
 )
 
@@ -41,15 +43,10 @@ import (
 const (
 	throughputID   = "throughput"
 	batchingID     = "batching"
-	appendSizeID   = "append-size"
 	messageLimitID = "message-limit"
 	chunkingID     = "chunking"
 	chunkSizeID    = "chunk-size"
-	mixedSizesID   = "mixed-sizes"
 )
-
-// busiestID is the variant of the experiment throughput that has its profile.
-const busiestID = "v03"
 
 // simulateBuiltIn returns a run with the variants of a built-in experiment, so that the overview is
 // tested with the rows that it really has. opsPerS gives the true throughput of each variant.
@@ -98,25 +95,29 @@ func simulateBuiltIn(
 	return b.Run
 }
 
-// simulateMixedSizes returns a run in which pacing cuts the p99 of small puts to a quarter.
-func simulateMixedSizes(t *testing.T) *results.Run {
-	t.Helper()
-	run := simulateBuiltIn(t, "mixed-sizes-short", nil, func(map[string]string) float64 { return 400 })
-	for i := range run.Trials {
-		trial := &run.Trials[i]
-		small, large := int64(48e6), int64(50e6)
-		if run.Variant(trial.Variant).Config["chunking"] == "paced" {
-			small, large = 12e6, 54e6
-		}
-		trial.Histograms = nil
-		trial.Response["small"] = results.Latency{Count: 392, P99Ns: small + 1e3*int64(trial.Repetition)}
-		trial.Response["large"] = results.Latency{Count: 8, P50Ns: large}
-	}
-	return run
+// disturb returns a copy of a run in which one variant is faster by a factor, with noise of up to ±spread/2.
+func disturb(run *results.Run, id string, factor, spread float64) *results.Run {
+	random := rand.New(rand.NewPCG(1, 1))
+	disturbed := *run
+	disturbed.Trials = slices.Clone(run.Trials)
+	return runtest.EditTrials(&disturbed, id, func(t *results.Trial) {
+		speedup := factor * (1 + spread*(random.Float64()-0.5))
+		t.OpsPerS *= speedup
+		t.BytesPerS *= speedup
+	})
 }
 
-func TestPageShowsTheMessagesOfThreeParts(t *testing.T) {
-	o := saveOverview(t, t.TempDir(), batchingID, appendSizeID, messageLimitID, mixedSizesID)
+// overviewOf returns an overview that has only one part.
+func overviewOf(part string, run *results.Run) *Overview {
+	return overviewOfReport(part, all.NewReport(part, run))
+}
+
+func overviewOfReport(part string, r *report.Report) *Overview {
+	return &Overview{Plan: []rundir.OverviewPart{{Dir: part}}, Runs: map[string]*report.Report{part: r}}
+}
+
+func TestPageShowsTheMessagesOfSimulatedParts(t *testing.T) {
+	o := saveOverview(t, t.TempDir(), batchingID, messageLimitID, chunkingID)
 	rec := &recording.Recording{
 		End: time.Second, Nodes: []uint64{1}, Requests: []recording.Request{{Class: "put", End: time.Second}},
 	}
@@ -129,14 +130,14 @@ func TestPageShowsTheMessagesOfThreeParts(t *testing.T) {
 	var page, text strings.Builder
 	require.NoError(t, o.Page().WriteHTML(&page))
 	require.NoError(t, o.Digest().WriteText(&text))
-	assert.Equal(t, 3, strings.Count(page.String(), "A typical put, on the same time scale"))
+	assert.Equal(t, 2, strings.Count(page.String(), "<summary>The messages of one write"))
 	assert.NotContains(t, text.String(), "A typical put")
 }
 
 // The conditions of the rows must not crowd their latency out of the run's own table.
 func TestThroughputRunShowsLatency(t *testing.T) {
 	r := saveOverview(t, t.TempDir(), throughputID).Runs[throughputID]
-	assert.Regexp(t, `variant .* p50 +p99`, page.Digest(r).Text())
+	assert.Regexp(t, ` p50 +p99`, page.Digest(r).Text())
 }
 
 func TestFitsNarrowTerminal(t *testing.T) {
@@ -147,10 +148,11 @@ func TestFitsNarrowTerminal(t *testing.T) {
 	}
 }
 
-// The run's metric, the terminal's line and the profile's section agree.
+// The run's metric and the profile's section agree.
 func TestLeaderCPUHasOneValue(t *testing.T) {
 	o := saveOverview(t, t.TempDir(), throughputID)
 	r := o.Runs[throughputID]
+	busiestID := leadVariant(r).Variant.ID
 	for _, trial := range r.Run.TrialsOf(busiestID, results.TrialMeasured) {
 		trial.Stages.Leader = 1
 		trial.Processes = map[string]results.Process{"node1": {CPUS: 0.9}}
@@ -158,22 +160,18 @@ func TestLeaderCPUHasOneValue(t *testing.T) {
 	all.Analyze(r)
 	want := findings.MetricStat(r, r.Variant(busiestID), results.MetricLeaderCPU).Value
 	require.NotEmpty(t, want)
-	assert.Contains(t, o.Digest().Text(), want+" per op: syscalls 60%")
 	assert.Contains(t, renderPage(t, o), "uses "+want+" of CPU time per op")
 }
 
 // simulateThroughput returns a run with stages, and with a profile of its busiest variant.
 func simulateThroughput(t *testing.T, set map[string]string, opsPerS func(map[string]string) float64) *results.Run {
 	t.Helper()
-	run := simulateBuiltIn(t, "throughput", set, opsPerS)
+	run := simulateBuiltIn(t, "throughput-short", set, opsPerS)
 	profiled := ""
 	for _, v := range run.MeasuredVariants() {
 		stages := runtest.Breakdown{0.2e6, 0, 0.3e6, 0.1e6, 4e6}
 		if v.Config["storage"] == "wal" {
 			stages[runtest.InDisk] = 2e6
-		}
-		if v.Config["op"] != "put" {
-			continue
 		}
 		runtest.SetStages(run, v.ID, slices.Repeat([]runtest.Breakdown{stages}, run.Experiment.Repetitions)...)
 		if v.Baseline {
@@ -214,12 +212,12 @@ func simulateBatching(t *testing.T, opsPerS map[string]float64) *results.Run {
 	return run
 }
 
-// simulateLimits returns a run on a link of 50 MB/s, which each unary RPC leaves idle for the given seconds.
+// simulateLimits returns a run on a link of 10 MB/s, which each unary RPC leaves idle for the given seconds.
 func simulateLimits(t *testing.T, idle float64) *results.Run {
 	t.Helper()
 	return simulateBuiltIn(t, "message-limit-short", nil, func(c map[string]string) float64 {
 		chunk := param.ChunkSize.In(c).Mean()
-		seconds := chunk / 50e6
+		seconds := chunk / 10e6
 		if c["peer-transport"] == "unary" {
 			seconds += idle
 		}
@@ -239,23 +237,26 @@ func simulateAppendSizes(t *testing.T) *results.Run {
 	return simulateBuiltIn(t, "append-size-short", nil, func(c map[string]string) float64 { return 93 * putsPerFsync(c) })
 }
 
-// simulateChunking returns a run in which the strategies fail where the real ones do.
-func simulateChunking(t *testing.T) *results.Run {
+// simulateChunking returns a run in which the strategies fail where the real ones do, and in which pacing gives
+// small puts the given p99 in place of 48 ms.
+func simulateChunking(t *testing.T, pacedP99 time.Duration) *results.Run {
 	t.Helper()
-	run := simulateBuiltIn(t, "chunking-short", nil, func(map[string]string) float64 { return 1000 })
+	run := simulateBuiltIn(t, "chunking-short", nil, func(map[string]string) float64 { return 400 })
 	for _, v := range run.MeasuredVariants() {
-		var limit results.Limit
-		switch strategy := v.Config["chunking"]; {
-		case v.Config["value-size"] == "256KiB" && strategy != "fragment" && strategy != "paced":
-			limit = results.Limit{Kind: results.LimitRejectsValues, Bytes: 65300}
-		case strategy == "none" && v.Config["append-size"] == "16MiB":
-			limit = results.Limit{Kind: results.LimitStalls, Bytes: 64 << 10, AppendSize: 32 << 10}
-		default:
-			continue
+		strategy := v.Config["chunking"]
+		switch {
+		case v.Rate() > 0:
+			small := map[string]time.Duration{"fragment": 48 * time.Millisecond, "paced": pacedP99}[strategy]
+			runtest.EditTrials(run, v.ID, func(t *results.Trial) {
+				t.Histograms = nil
+				t.Response["small"] = results.Latency{Count: 392, P99Ns: int64(small) + 1e3*int64(t.Repetition)}
+				t.Response["large"] = results.Latency{Count: 8, P50Ns: 50e6}
+			})
+		case strategy != "fragment" && strategy != "paced":
+			run = runtest.EditTrials(runtest.FailVariant(run, v.ID, "too large"), v.ID, func(t *results.Trial) {
+				t.Limit = &results.Limit{Kind: results.LimitRejectsValues, Bytes: 32500}
+			})
 		}
-		run = runtest.EditTrials(runtest.FailVariant(run, v.ID, "too large"), v.ID, func(t *results.Trial) {
-			t.Limit = &limit
-		})
 	}
 	return run
 }
@@ -281,7 +282,7 @@ func saveOverview(t *testing.T, root string, parts ...string) *Overview {
 func saveOverviewWith(t *testing.T, root string, set map[string]string, parts ...string) *Overview {
 	t.Helper()
 	factors := map[string]float64{
-		"calls=batched": 3.15, "op=get": 1.3, "storage=wal": 0.7, "topology=in-process": 1.2,
+		"calls=batched": 3.15, "storage=wal": 0.7, "topology=in-process": 1.2,
 	}
 	smallValues := func(config map[string]string) float64 {
 		clients := param.Clients.In(config).Mean()
@@ -301,11 +302,9 @@ func saveOverviewWith(t *testing.T, root string, set map[string]string, parts ..
 	runs := map[string]func() *results.Run{
 		throughputID:   func() *results.Run { return simulateThroughput(t, set, smallValues) },
 		batchingID:     func() *results.Run { return simulateBatching(t, map[string]float64{"none": 6e3}) },
-		appendSizeID:   func() *results.Run { return simulateAppendSizes(t) },
 		messageLimitID: func() *results.Run { return simulateLimits(t, 0.02) },
-		chunkingID:     func() *results.Run { return simulateChunking(t) },
+		chunkingID:     func() *results.Run { return simulateChunking(t, 12*time.Millisecond) },
 		chunkSizeID:    func() *results.Run { return simulateBuiltIn(t, "chunk-size-short", set, largeValues) },
-		mixedSizesID:   func() *results.Run { return simulateMixedSizes(t) },
 	}
 
 	dir := filepath.Join(root, "20261123-103000-overview-1f0c")
@@ -323,7 +322,7 @@ func saveOverviewWith(t *testing.T, root string, set map[string]string, parts ..
 	return o
 }
 
-var allParts = []string{throughputID, batchingID, appendSizeID, chunkingID, messageLimitID, chunkSizeID, mixedSizesID}
+var allParts = []string{throughputID, batchingID, messageLimitID, chunkingID, chunkSizeID}
 
 func renderPage(t *testing.T, o *Overview) string {
 	t.Helper()
@@ -332,7 +331,7 @@ func renderPage(t *testing.T, o *Overview) string {
 
 func assertIsBrief(t *testing.T, text string) {
 	t.Helper()
-	assert.LessOrEqual(t, strings.Count(text, "\n"), 170, text)
+	assert.LessOrEqual(t, strings.Count(text, "\n"), 70, text)
 	for line := range strings.SplitSeq(text, "\n") {
 		assert.LessOrEqual(t, utf8.RuneCountInString(line), 100, line)
 	}
@@ -354,22 +353,20 @@ func TestDigest(t *testing.T) {
 	golden.Check(t, path+".md", markdown.String())
 }
 
-// The page leads with the key results and the summary. Each part follows with its table, advice and chart.
+// The page opens with the figures of one load, and then has each conclusion beside its chart.
 func TestPage(t *testing.T) {
 	page := html.UnescapeString(renderPage(t, saveOverview(t, t.TempDir(), allParts...)))
 	rest := page
 	for _, want := range []string{
-		"p50 latency", ">Summary<", ">keep greedy", ">keep 4MiB<", ">keep 1MiB<",
-		`id="throughput"`, "topology=in-process<", "Latency histogram", "Where a write's time goes",
-		`href="throughput/report.html"`,
-		`id="batching"`, "each put alone", ">adaptive<",
-		`id="append-size"`, "simulated", "Small appends share", ">256 (pipelined), 305 B (1 entry)<", "<figure",
-		`id="chunking"`, "stalls on appends above 64KiB",
-		`id="message-limit"`, "waits a round trip",
-		`id="chunk-size"`, "buffer pool", ">1MiB<", "<figure",
-		`id="mixed-sizes"`, ">paced<",
+		">Throughput<", ">256 clients<", "p50 latency", ">256 clients<", "p99 latency", ">256 clients<",
+		`id="throughput"`, `href="throughput/report.html"`, "<figure", "in-process",
+		`id="batching"`, "its own proposal", "<figure", "keys=1000", ">linger<",
+		`id="message-limit"`, "simulated", "waits a round trip", "<figure",
+		`id="chunking"`, "reject values", "share a slow link", "<figure", "large-p50", ">paced<",
+		`id="chunk-size"`, "buffer pool", "<figure", ">1MiB<",
+		"Latency histogram", "Where a write's time goes",
 		"Where the leader's CPU time goes with 256 B values",
-		"throughput/pprof/v03-baseline/leader/cpu.pb.gz",
+		"throughput/pprof/v02-baseline/leader/cpu.pb.gz",
 	} {
 		var found bool
 		_, rest, found = strings.Cut(rest, want)
@@ -380,7 +377,7 @@ func TestPage(t *testing.T) {
 
 // A phone has no room for the column with the advice, so the name of each row repeats it.
 func TestPageHasTheAdviceBelowEachName(t *testing.T) {
-	page := renderPage(t, saveOverview(t, t.TempDir(), batchingID, mixedSizesID))
+	page := renderPage(t, saveOverview(t, t.TempDir(), batchingID, chunkingID))
 	assert.Contains(t, page, `>none<b class="verdict">avoid</b></th>`)
 	assert.Contains(t, page, `>paced<b class="verdict">use</b></th>`)
 }
@@ -398,11 +395,14 @@ func TestWithManyWarnings(t *testing.T) {
 		o.Runs[batchingID].Summary.Warnings = append(o.Runs[batchingID].Summary.Warnings, warning)
 	}
 
+	o.Runs[chunkSizeID].Summary.Warnings.Add(warning.BusyMachine.New())
+	lead := leadVariant(o.Runs[throughputID])
+	lead.Latency = logNormalHistogram(5*time.Millisecond, 0.75)
+	require.Len(t, tables.Histogram(lead).Rows, 8, "no histogram has more rows")
+
 	text := o.Digest().Text()
 	assertIsBrief(t, text)
-	shown := strings.Count(text, "!  problem")
-	assert.Positive(t, shown)
-	assert.Contains(t, text, fmt.Sprintf("!  The HTML report has %d more warnings", 30-shown))
+	assert.Contains(t, text, "!  batching-short: problem 0 (the report has 29 more warnings)")
 	assert.Contains(t, renderPage(t, o), "batching-short: problem 29")
 }
 
@@ -431,14 +431,15 @@ func TestChunkSizesFollowTheResult(t *testing.T) {
 	})
 
 	for _, tt := range []struct {
-		speeds [5]float64 // by size
+		speeds [4]float64 // by size
 		noise  float64    // of 32KiB
 		want   string
 	}{
-		{speeds: [5]float64{5, 10, 7, 8, 10}, want: "Keep chunk-size=1MiB. With 4KiB, throughput is 50% lower."},
-		{speeds: [5]float64{5, 13, 13, 10, 10}, want: "Use chunk-size=32KiB. Its throughput is 30% higher than with 1MiB."},
-		{speeds: [5]float64{1, 10, 2, 2, 10}, noise: 0.2, want: "Keep chunk-size=1MiB: nothing was shown to beat it."},
-		{speeds: [5]float64{10, 10, 10, 10, 10}, noise: 0.2, want: "Inconclusive"},
+		{speeds: [4]float64{5, 10, 10, 10}, want: "Keep chunk-size=1MiB. With 4KiB, throughput is 50% lower."},
+		{speeds: [4]float64{5, 10, 7, 10}, want: "Keep chunk-size=1MiB. With 64KiB, throughput is 30% lower. The buffer"},
+		{speeds: [4]float64{5, 13, 13, 10}, want: "Use chunk-size=32KiB. Its throughput is 30% higher than with 1MiB."},
+		{speeds: [4]float64{1, 10, 2, 10}, noise: 0.2, want: "Keep chunk-size=1MiB: nothing was shown to beat it."},
+		{speeds: [4]float64{10, 10, 10, 10}, noise: 0.2, want: "Inconclusive"},
 	} {
 		for i, v := range r.Run.MeasuredVariants() {
 			for _, trial := range runtest.TrialsOf(r.Run, v.ID) {
@@ -469,7 +470,7 @@ func TestInterruptedOverview(t *testing.T) {
 	o.Runs[throughputID].Run.TrialsCompleted = 2
 	all.Analyze(o.Runs[throughputID])
 	for _, output := range []string{o.Digest().Text(), renderPage(t, o)} {
-		assert.Contains(t, output, "INCOMPLETE: no results for batching, append-size, chunking, message-limit")
+		assert.Contains(t, output, "INCOMPLETE: no results for batching, message-limit, chunking")
 		assert.Contains(t, output, "The results cover 2 of")
 	}
 }
@@ -503,19 +504,21 @@ func TestProgressOnlyGrows(t *testing.T) {
 	printed := ""
 	for _, id := range allParts {
 		o.Runs[id] = whole.Runs[id]
-		o.Runs[id].Summary.Warnings = warning.List{warning.TargetNote.New("note", "in every part")}
 		added, grows := strings.CutPrefix(o.Progress().Text(), printed)
 		require.True(t, grows && added != "", id)
 		printed += added
 	}
 	assert.True(t, strings.HasPrefix(whole.Digest().Text(), printed))
-	assert.Equal(t, 1, strings.Count(printed, "in every part"))
 }
 
-// A part gives the reason of its experiment only if the run has the advice that it explains.
+// A part gives the reason of its experiment only if the run has the advice that it explains, and only if the
+// conclusion names its variant.
 func TestReasonsFollowTheRun(t *testing.T) {
 	equal := func(map[string]string) float64 { return 1000 }
 	cliff := func(c map[string]string) float64 { return 1000 - map[string]float64{"64KiB": 300}[c["chunk-size"]] }
+	cliffAnd := func(size string, change float64) func(map[string]string) float64 {
+		return func(c map[string]string) float64 { return cliff(c) + map[string]float64{size: change}[c["chunk-size"]] }
+	}
 	sizes := func(set map[string]string, opsPerS func(map[string]string) float64) *results.Run {
 		return simulateBuiltIn(t, "chunk-size-short", set, opsPerS)
 	}
@@ -530,6 +533,10 @@ func TestReasonsFollowTheRun(t *testing.T) {
 			fails: []*results.Run{sizes(nil, equal), sizes(map[string]string{"codec": "zero-copy"}, cliff)},
 		},
 		{
+			reason: "buffer pool", holds: sizes(nil, cliffAnd("4KiB", -500)),
+			fails: []*results.Run{sizes(nil, cliffAnd("32KiB", 500))},
+		},
+		{
 			reason: "share an fsync", holds: simulateAppendSizes(t),
 			fails: []*results.Run{simulateBuiltIn(t, "append-size-short", nil, smallAppendsLose)},
 		},
@@ -538,7 +545,7 @@ func TestReasonsFollowTheRun(t *testing.T) {
 			fails: []*results.Run{runtest.FailVariant(simulateLimits(t, 0.02), "v03", "node 1 has exited")},
 		},
 		{
-			reason: "can cut one value", holds: simulateChunking(t),
+			reason: "cannot split a value", holds: simulateChunking(t, 12*time.Millisecond),
 			fails: []*results.Run{simulateBuiltIn(t, "chunking-short", nil, equal)},
 		},
 	} {
@@ -549,9 +556,92 @@ func TestReasonsFollowTheRun(t *testing.T) {
 	}
 }
 
-// The gain and its cost are in one row.
-func TestMixedSizesSideBySide(t *testing.T) {
-	assert.Regexp(t, `paced +12 ms .* -75% .* 54 ms`, saveOverview(t, t.TempDir(), mixedSizesID).Digest().Text())
+// Each setting has one conclusion, whatever its loads show, and a run of its own has the same one.
+func TestEachSettingHasOneConclusion(t *testing.T) {
+	equal := simulateBuiltIn(t, "batching-short", nil, func(map[string]string) float64 { return 1000 })
+	for _, tt := range []struct {
+		run  *results.Run
+		want string
+	}{
+		{
+			run: simulateChunking(t, 12*time.Millisecond),
+			want: `^Keep chunking=fragment: .* Use chunking=paced if small writes share a slow link with large ones\. ` +
+				`Its small-request p99 latency is 75% lower`,
+		},
+		{
+			run:  simulateChunking(t, 48*time.Millisecond),
+			want: `^Keep chunking=fragment: .* The choice is the same if small writes share a slow link with large ones\.$`,
+		},
+		{
+			run:  simulateLimits(t, 0.02),
+			want: `^Keep max-message-size=4MiB: .* Avoid max-message-size=32KiB if each chunk is an RPC of its own\.`,
+		},
+		{
+			run:  simulateBatching(t, map[string]float64{"none": 6e3}),
+			want: `^Keep batching=greedy\. With none, .* Avoid batching=linger if few clients are active\.`,
+		},
+		{
+			run:  simulateBatching(t, map[string]float64{"linger": 15e3}),
+			want: `^Use batching=linger\. .* Keep batching=greedy if few clients are active\. With linger, .* 50% lower`,
+		},
+		{
+			run:  disturb(equal, equal.Design.Groups[1].Variants[1], 1, 0.8),
+			want: `^Keep batching=greedy: .* There is no advice if few clients are active\.$`,
+		},
+	} {
+		o := overviewOf("x", tt.run)
+		conclusions := o.Runs["x"].Conclusions()
+		require.Len(t, conclusions, 1)
+		assert.Regexp(t, tt.want, conclusions[0].String())
+		for _, text := range []string{o.Digest().Text(), page.Digest(o.Runs["x"]).Text()} {
+			assert.Equal(t, 1, strings.Count(text, "=>"), text)
+			assert.Contains(t, unwrapped(text), "=> "+conclusions[0].String())
+		}
+	}
+}
+
+// No part advises on the setting of another, and what it says to keep is the default.
+func TestEachPartKeepsTheDefaultOfItsOwnSetting(t *testing.T) {
+	defaults := experiment.DefaultSettings(nil)
+	defaults.Node = defaults.Node.Effective()
+	text := unwrapped(saveOverview(t, t.TempDir(), allParts...).Digest().Text())
+	var settings []string
+	for _, match := range regexp.MustCompile(`Keep ([^.:]+)`).FindAllStringSubmatch(text, -1) {
+		name, value, _ := strings.Cut(match[1], "=")
+		assert.Equal(t, defaults.Get(name), value, name)
+		settings = append(settings, name)
+	}
+	assert.Equal(t, []string{"batching", "max-message-size", "chunking", "chunk-size"}, settings)
+}
+
+// A row has its bar even if its value is only a range, or the terminal is narrow.
+func TestEachRowHasItsBar(t *testing.T) {
+	o := saveOverview(t, t.TempDir(), allParts...)
+	noisy := o.Runs[throughputID]
+	for i, trial := range runtest.TrialsOf(noisy.Run, "v03") {
+		trial.OpsPerS *= math.Pow(8, float64(i%2))
+	}
+	all.Analyze(noisy)
+	require.True(t, noisy.Variant("v03").Metrics[results.MetricThroughput].Scattered)
+
+	bar := regexp.MustCompile(`[▏▎▍▌▋▊▉█]+`)
+	for id, r := range o.Runs {
+		working := len(report.WorkingVariants(r))
+		for _, width := range []int{0, doc.MinTextWidth} {
+			text := doc.Document{Intro: []doc.Block{smallTable(r)}}.TextFor(width)
+			assert.Len(t, bar.FindAllString(text, -1), working, text)
+		}
+		assert.Equal(t, working, strings.Count(renderPage(t, overviewOfReport(id, r)), `<span class="bar" `), id)
+	}
+}
+
+func TestIntervalsFromTwoRepetitionsNameTheirSlices(t *testing.T) {
+	o := overviewOf("x", studytest.Simulate(t, studytest.LoadExperiment(t, "chunk-size-short"), 1))
+	assert.Contains(t, o.Digest().Text(), "95% CI from slices")
+	for _, text := range []string{renderPage(t, o), page.Digest(o.Runs["x"]).Text()} {
+		assert.Contains(t, unwrapped(text), "the intervals come from their time slices")
+	}
+	assert.NotContains(t, saveOverview(t, t.TempDir(), chunkSizeID).Digest().Text(), "slices", "it has 12 repetitions")
 }
 
 func TestConditionsFollowTheSettings(t *testing.T) {
@@ -572,8 +662,8 @@ func TestAdviceQuotesALossThatTheTableDoesNotShow(t *testing.T) {
 	run := simulateBuiltIn(t, "chunk-size-short", nil, func(c map[string]string) float64 {
 		return 50 + map[string]float64{"32KiB": 7, "64KiB": -7}[c["chunk-size"]]
 	})
-	assert.NotContains(t, overviewOf("x", run).Digest().Text(), " vs ")
+	assert.NotContains(t, renderPage(t, overviewOf("x", run)), " vs ")
 
 	noisy := overviewOf("x", disturb(run, run.Design.Groups[0].Baseline, 1, 0.8))
-	assert.Regexp(t, `avoid \(-\d+% vs chunk-size=32KiB\)`, unwrapped(noisy.Digest().Text()))
+	assert.Regexp(t, `avoid \(-\d+% vs chunk-size=32KiB\)`, renderPage(t, noisy))
 }

@@ -18,10 +18,9 @@ func TestEachPartNamesWhatItsPresetsSkip(t *testing.T) {
 		p.Skip(key, "no effect")
 		o.Runs[id].Run.Presets = []results.Preset{p}
 	}
-	for _, text := range []string{o.Digest().Text(), renderPage(t, o)} {
-		for _, want := range []string{"Skipped cores=x", "Skipped sync=x"} {
-			assert.Equal(t, 1, strings.Count(text, want), want)
-		}
+	assert.Contains(t, o.Digest().Text(), " · preset mine\n")
+	for _, want := range []string{"Skipped cores=x", "Skipped sync=x"} {
+		assert.Equal(t, 1, strings.Count(renderPage(t, o), want), want)
 	}
 }
 

@@ -125,6 +125,7 @@ func (r *resolver) configure(presets experiment.Presets) (*experiment.Experiment
 		if err := ratecurve.Prepare(e); err != nil {
 			return nil, err
 		}
+	case e.Origin("rate") == experiment.FromFile && e.HasOwnWindow: // a copy measures like its original
 	case setsRate && !e.Measure.DurationRange.IsFixed():
 		e.Measure.Extend(minOpenLoopWarmup, minOpenLoopWindow)
 		e.SkipAA = true

@@ -1,4 +1,4 @@
-# A part of `make bench`: three limits on the entries per append, with and without pipelining. Each put is an entry.
+# Three limits on the entries per append, with and without pipelining. Each put is an entry.
 #
 # With inflight-messages=1, each fsync of a follower covers one append. The throughput is then the entries per
 # append divided by the time of an fsync and a round trip, until an append holds the puts of half of the clients.

@@ -18,12 +18,9 @@ import (
 func Recommend(r *report.Report, result *answer.Result) string {
 	w := newWriter(r, result)
 	id := Choice(r, result)
-	verb, name := phrase.Capitalize(Verb(r, id)), w.name(id)
+	verb, name := phrase.Capitalize(Verb(r, id)), phrase.Join(" if ", w.name(id), r.ExceptionOf(result))
 
-	pair := result.Pair
-	if own := result.Row(id).Comparison; own != nil && (pair == nil || !r.Run.IsSameChoice(pair.Variant, id)) {
-		pair = own.OrBestCase() // the deciding pair would be about a variant that the conclusion does not name
-	}
+	pair := quotedPair(r, result, id)
 	evidence := ". " + w.figure(pair, id)
 	switch {
 	case !hasFigure(pair):
@@ -33,10 +30,47 @@ func Recommend(r *report.Report, result *answer.Result) string {
 	case id == result.Baseline && pair.Verdict != stats.Worse:
 		evidence = ": nothing beats it by " + humanize.Percent(stats.EquivalenceMargin) + evidence
 	}
-	if id == result.Baseline && len(verb+" "+name+evidence) > maxLength {
+	if id == result.Baseline && r.ExceptionOf(result) == "" && len(verb+" "+name+evidence) > maxLength {
 		name = answer.TheBaseline // the table marks it
 	}
 	return verb + " " + name + evidence
+}
+
+// quotedPair returns the comparison that the conclusion of a result quotes, given its [Choice]. It may be nil.
+func quotedPair(r *report.Report, result *answer.Result, choice string) *answer.Comparison {
+	pair := result.Pair
+	if own := result.Row(choice).Comparison; own != nil && (pair == nil || !r.Run.IsSameChoice(pair.Variant, choice)) {
+		return own.OrBestCase() // the deciding pair would be about a variant that the conclusion does not name
+	}
+	return pair
+}
+
+// StateException words a result that has a [report.Report.ExceptionOf] by what it adds to the first result: "Use
+// chunking=paced if small writes share a slow link with large ones." It returns "" if the result has no advice.
+func StateException(r *report.Report, result *answer.Result) string {
+	rule := &r.Answer.Results[0]
+	choice := Choice(r, result)
+	isSame := rule.Kind != answer.Inconclusive && Choice(r, rule) != "" && r.Run.IsSameChoice(choice, Choice(r, rule))
+	switch {
+	case result.Kind == answer.Inconclusive:
+	case choice != "" && !isSame:
+		return Recommend(r, result)
+	case result.Kind != answer.TradeOff && len(result.With(answer.Avoid)) > 0:
+		return nameLosers(r, result)
+	case choice != "":
+		return "The choice is the same if " + r.ExceptionOf(result) + "."
+	}
+	return ""
+}
+
+// StateCPUSaving says why the [Choice] of a result is preferred to one that is as good, or returns "".
+func StateCPUSaving(r *report.Report, result *answer.Result) string {
+	c := result.CPUSaving
+	if c == nil || c.Variant != Choice(r, result) {
+		return ""
+	}
+	return "It needs " + phrase.Magnitude(c) + " less of the leader's CPU time than " +
+		Difference(r, c.Baseline, c.Variant) + "."
 }
 
 // maxLength is the length of a conclusion that fills two lines of a terminal.
@@ -61,7 +95,7 @@ func nameLosers(r *report.Report, result *answer.Result) string {
 	if len(avoided) == 1 {
 		topic = avoided[0]
 	}
-	return phrase.Join(" ", text+".", w.figure(result.Pair, topic))
+	return phrase.Join(" ", phrase.Join(" if ", text, r.ExceptionOf(result))+".", w.figure(result.Pair, topic))
 }
 
 // StateInconclusive says why a result supports no advice, and gives what its deciding pair has shown.

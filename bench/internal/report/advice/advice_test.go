@@ -70,6 +70,50 @@ func TestDefaultIsKeptIfNothingBeatsIt(t *testing.T) {
 	assert.Equal(t, "Avoid codec=c. Its throughput is 30% lower than with a.", advice.AdviseAgainst(r, result))
 }
 
+func TestKeepIsOnlyForWhatTheUserHas(t *testing.T) {
+	run := runtest.Comparison(runtest.Throughputs{"codec=a": double, "codec=b": base})
+	run.Variants[0].IsReference = true
+	assert.Equal(t, "Use codec=a. With b, throughput is 50% lower.", advice.Recommend(analyze(run)))
+}
+
+func TestEquivalentVariantWithClearlyLessCPUTime(t *testing.T) {
+	for name, tt := range map[string]struct {
+		opsPerS, cpu [3][]float64 // of the variants a, b and c; the CPU time is per operation
+		choice, why  string
+	}{
+		"both beat the baseline": {
+			opsPerS: [3][]float64{base, double, double}, cpu: [3][]float64{slower, double, runtest.Scaled(0.8, base)},
+			choice: "v03", why: "It needs 60% less of the leader's CPU time than codec=b.",
+		},
+		"one is the baseline": {
+			opsPerS: [3][]float64{base, base, base}, cpu: [3][]float64{double, base, slower},
+			choice: "v03", why: "It needs 65% less of the leader's CPU time than codec=a.",
+		},
+		"a small saving": {
+			opsPerS: [3][]float64{base, base, base}, cpu: [3][]float64{base, runtest.Scaled(0.95, base), base}, choice: "v01",
+		},
+		"an uncertain saving": {
+			opsPerS: [3][]float64{base, base, base}, cpu: [3][]float64{base, runtest.MayLose, base}, choice: "v01",
+		},
+		"a slower variant": {
+			opsPerS: [3][]float64{double, base, double}, cpu: [3][]float64{double, slower, double}, choice: "v01",
+		},
+	} {
+		run := runtest.Comparison(
+			runtest.Throughputs{"codec=a": tt.opsPerS[0], "codec=b": tt.opsPerS[1], "codec=c": tt.opsPerS[2]})
+		for i, cpu := range tt.cpu {
+			for n, trial := range runtest.TrialsOf(run, results.VariantID(i)) {
+				trial.WindowS = 1
+				trial.Stages = &results.Stages{Leader: 1}
+				trial.Processes = map[string]results.Process{"node1": {CPUS: 1e-7 * cpu[n] * trial.OpsPerS}}
+			}
+		}
+		r, result := analyze(run)
+		assert.Equal(t, tt.choice, advice.Choice(r, result), name)
+		assert.Equal(t, tt.why, advice.StateCPUSaving(r, result), name)
+	}
+}
+
 func TestStateInconclusive(t *testing.T) {
 	assert.Equal(t, "Inconclusive: with conns=2, throughput may be up to 15% lower or 15% higher than with 1.",
 		advice.StateInconclusive(compare(runtest.Throughputs{"conns=1": base, "conns=2": runtest.MayGain})))

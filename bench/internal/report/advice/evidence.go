@@ -129,10 +129,25 @@ func Describe(r *report.Report, result *answer.Result) string {
 	if hasFigure(result.Pair) {
 		w := newWriter(r, result)
 		w.namer = newNamerAmong(r, []string{result.Pair.Variant, result.Pair.Baseline})
-		return w.figure(result.Pair, "")
+		return phrase.Join(" ", stateSpeed(r, result), w.figure(result.Pair, ""))
 	}
 	working := xslices.Filter(result.Variants(), func(id string) bool { return result.Row(id).Advice != answer.Failed })
 	return phrase.Capitalize(newWriter(r, result).values(working)) + "."
+}
+
+// stateSpeed gives the throughput and the latency of the baseline of a result that is about throughput, or returns "".
+func stateSpeed(r *report.Report, result *answer.Result) string {
+	if result.Metric != results.MetricThroughput || r.Run.Experiment.IsMerged || result.Pair.Baseline != result.Baseline {
+		return ""
+	}
+	var clauses []string
+	for _, key := range []string{results.MetricThroughput, results.MetricP50, results.MetricP99} {
+		if e, isMeasured := r.Variant(result.Baseline).Stated(key); isMeasured {
+			metric := results.MetricByKey(key)
+			clauses = append(clauses, metric.Quantity+" is "+phrase.WithUnit(metric, e))
+		}
+	}
+	return phrase.Capitalize(humanize.List(clauses)) + "."
 }
 
 // NameEach names some variants for one sentence, by the settings in which they differ. Each setting is named once.

@@ -74,6 +74,7 @@ type Conclusion struct {
 	Conditions []string // empty if it always holds
 	Text       string
 	Remarks    []string // qualify Text, each in a paragraph of its own
+	Exceptions []string // follow the remarks, and say when another statement takes the place of Text
 	Command    string   // follows the remarks, in a form that can be pasted
 	Reasons    []string // shown only on a page, on demand
 }
@@ -81,8 +82,10 @@ type Conclusion struct {
 // String returns the conclusion as a single line, without its reasons.
 func (c Conclusion) String() string { return join(": ", c.heading(), c.Statement()) }
 
-// Statement returns the text, followed by the remarks and the command.
-func (c Conclusion) Statement() string { return join(" ", c.Text, join(" ", c.Remarks...), c.Command) }
+// Statement returns the text, followed by the remarks, the exceptions and the command.
+func (c Conclusion) Statement() string {
+	return join(" ", c.Text, join(" ", c.Remarks...), join(" ", c.Exceptions...), c.Command)
+}
 
 // heading lists the first few conditions, each of which may contain commas.
 func (c Conclusion) heading() string {

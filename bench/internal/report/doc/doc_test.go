@@ -42,7 +42,6 @@ func everyBlock(s func(string) string) Document {
 		Rows: [][]string{{s("tls=off"), s("2 ms"), s("use")}, {s("tls=on"), s("3 ms"), ""}},
 		Extras: map[int]RowExtras{
 			0: {ID: s("v01"), Tone: Better, Details: Paragraphs(s("The details of a row."))},
-			1: {Link: s("#part")},
 		},
 	}
 	return Document{

@@ -147,7 +147,7 @@ func (m *markdown) block(b Block, level int) {
 		m.add(escapeLine(b.Text))
 	case Conclusions:
 		for _, c := range b {
-			statement := join(" ", c.Text, join(" ", c.Remarks...))
+			statement := join(" ", c.Text, join(" ", c.Remarks...), join(" ", c.Exceptions...))
 			m.add("> " + escapeLine(join(": ", join("; ", c.Conditions...), statement)))
 			if c.Command != "" {
 				m.code(printable.Line(c.Command))

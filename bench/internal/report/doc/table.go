@@ -52,8 +52,6 @@ const (
 type RowExtras struct {
 	// Tone is that of the row's verdict. A row with [Better] is highlighted.
 	Tone Tone
-	// Link is the URL to which the name of the row leads.
-	Link string
 	// Details are shown when the reader expands the row. A link to ID does that too.
 	Details []Block
 	ID      string

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -172,7 +173,7 @@ func (t *terminal) block(b Block) {
 			t.isBold = t.hasBold
 			t.paragraph(conclusionMark, c.Text)
 			t.isBold = false
-			for _, remark := range c.Remarks {
+			for _, remark := range slices.Concat(c.Remarks, c.Exceptions) {
 				t.paragraph(strings.Repeat(" ", len(conclusionMark)), remark)
 			}
 			if c.Command != "" {

@@ -1,6 +1,7 @@
 package findings
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -28,13 +29,17 @@ func (w wording) conclusion(r *report.Report, result *answer.Result) doc.Conclus
 
 // conclude is the wording of any result, unless its study has a question of its own.
 func conclude(r *report.Report, result *answer.Result) []string {
-	return withRemarks(r, result, state(r, result))
+	statement := state(r, result)
+	if when := r.ExceptionOf(result); when != "" {
+		statement = cmp.Or(advice.StateException(r, result), "There is no advice if "+when+".")
+	}
+	return withRemarks(r, result, statement)
 }
 
 // withRemarks adds to a statement what the table of its result cannot say. The remarks name the variants that stall or
 // reject the values, but not other failures, which a report lists separately.
 func withRemarks(r *report.Report, result *answer.Result, statement string) []string {
-	sentences := append([]string{statement}, describeLimits(r, result)...)
+	sentences := append([]string{statement, advice.StateCPUSaving(r, result)}, describeLimits(r, result)...)
 	if result.Kind == answer.Inconclusive { // lead with what is certain
 		sentences = append(sentences[1:], sentences[0])
 	}

@@ -247,18 +247,6 @@ func (m measurement) catchUp() string {
 	return tables.MetricCell(m.VariantSummary, results.MetricCatchUp).Text
 }
 
-// LeaderCPU says in a line where the CPU time goes in the first variant that has a profile. It is empty if none has.
-func LeaderCPU(r *report.Report) doc.Properties {
-	if p := r.Summary.Profiles; p != nil && len(p.Leaders) > 0 {
-		v := r.Variant(p.Leaders[0].Variant)
-		if cpu := (measurement{VariantSummary: v}).cpu(r); cpu.Value != "" {
-			cpu.Value = phrase.Aside(cpu.Value, r.TitleOf(v))
-			return figures(cpu)
-		}
-	}
-	return doc.Properties{}
-}
-
 // cpu states the CPU time that the leader needs for an operation, and where most of it goes.
 func (m measurement) cpu(r *report.Report) doc.Property {
 	name := "Leader CPU"

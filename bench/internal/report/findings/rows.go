@@ -175,7 +175,7 @@ func withDetails(r *report.Report, result *answer.Result, id, verdict string) st
 func otherFigures(result *answer.Result, id string) []answer.Comparison {
 	row := result.Row(id)
 	all := slices.Clone(result.Declared)
-	quoted := []*answer.Comparison{result.Pair}
+	quoted := []*answer.Comparison{result.Pair, result.CPUSaving}
 	if id != result.Baseline { // its rival has both sides of its trade-off
 		quoted = append(quoted, row.Gain, row.Loss)
 	}

@@ -94,7 +94,7 @@ func TestWideIntervalsAreInconclusive(t *testing.T) {
 
 	assert.Contains(t, reporttest.Unwrap(reporttest.RenderText(t, withNoise(reporttest.SettingsReport(), "v04"))),
 		"=> Keep the baseline: nothing was shown to beat it. With batching=none, throughput is 30% lower.")
-	assert.Regexp(t, `hashicorp +[\d.k–]+ +inconclusive`,
+	assert.Regexp(t, `hashicorp +[\d.k–]+ +█\S* +inconclusive`,
 		reporttest.RenderText(t, withNoise(reporttest.StoresReport(), "v04")))
 	assert.Contains(t, reporttest.RenderHTML(t, withNoise(reporttest.ChunkSizeReport(), "v02")),
 		">inconclusive</td>")

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
@@ -57,13 +56,6 @@ func variantsSection(r *report.Report, maxRows int) doc.Section {
 	}
 	brief := append(doc.Paragraphs(r.Conditions().Lines()...), doc.Blocks(tables.Brief(r, maxRows))...)
 	return doc.Section{ID: "tables", Blocks: []doc.Block{doc.InBrief(brief...), full}}
-}
-
-// Essentials returns the conclusions, the conditions and the tables of a run, for a document about several runs. They
-// are those of the run's own report, and appear in every format.
-func Essentials(r *report.Report) []doc.Block {
-	conditions := doc.Paragraph{Text: strings.Join(r.Conditions().Lines(), " · "), Tone: doc.Soft}
-	return append([]doc.Block{doc.Conclusions(r.Conclusions()), conditions}, doc.Blocks(tables.Variants(r))...)
 }
 
 // Full returns the report of a run as a document for [doc.Document.WriteHTML].

@@ -178,6 +178,11 @@ func barChart(r *report.Report, g barGroup) (c *chart.Chart, drawn []stats.Estim
 		}
 		c.Bars = append(c.Bars, bar)
 	}
-	c.X = chart.Linear(highest).Labeled(axisTitle(metric), phrase.Formatter(metric))
+	c.X = ValueAxis(metric, highest)
 	return c, drawn
+}
+
+// ValueAxis returns the axis for bars of a metric, from zero to at least the highest value.
+func ValueAxis(metric *results.Metric, highest float64) chart.Axis {
+	return chart.Linear(highest).Labeled(axisTitle(metric), phrase.Formatter(metric))
 }

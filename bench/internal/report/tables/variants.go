@@ -47,8 +47,8 @@ func Brief(r *report.Report, maxRows int) []doc.Table {
 	return tables
 }
 
-// barWidth is the length of the longest bar of a group, in characters.
-const barWidth = 12
+// BarWidth is the length of the longest bar of a group, in characters.
+const BarWidth = 12
 
 // build is the only function that formats a table of variants. It omits the columns that have no value.
 func build(r *report.Report, content report.Table) doc.Table {
@@ -63,12 +63,20 @@ func build(r *report.Report, content report.Table) doc.Table {
 		}
 		return row.Group
 	}
+	lengthOf := func(v *answer.VariantSummary) float64 {
+		if v.MissesRate() && v.Metrics[primary.Key].Censored { // it grows with the window, and would dwarf the others
+			return 0
+		}
+		return BarLength(v, primary.Key)
+	}
 	var estimates []stats.Estimate
+	var overall float64
 	longest, lengths := map[string]float64{}, map[string]int{} // by axis
 	for _, row := range content.Rows {
 		v := r.Variant(row.Variant)
 		estimates = append(estimates, v.Metrics[primary.Key])
-		if length := barLength(v, primary.Key); length > 0 {
+		if length := lengthOf(v); length > 0 {
+			overall = max(overall, length)
 			longest[axisOf(row)] = max(longest[axisOf(row)], length)
 			lengths[axisOf(row)]++
 		}
@@ -103,8 +111,11 @@ func build(r *report.Report, content report.Table) doc.Table {
 			return c.cell(v)
 		}
 		var bar, spread string
-		if lengths[axisOf(row)] > 1 {
-			bar = doc.Bar(barLength(v, primary.Key), longest[axisOf(row)], barWidth)
+		switch {
+		case lengths[axisOf(row)] > 1:
+			bar = doc.Bar(lengthOf(v), longest[axisOf(row)], BarWidth)
+		case len(lengths) > 1: // on an axis of its own, it would always be full
+			bar = doc.Bar(lengthOf(v), overall, BarWidth)
 		}
 		if showsRanges {
 			spread = cell(primary).Range
@@ -123,9 +134,9 @@ func build(r *report.Report, content report.Table) doc.Table {
 	return *t
 }
 
-// barLength returns a variant's value of a metric, or 0 if that is only a bound or a range.
-func barLength(v *answer.VariantSummary, metric string) float64 {
-	if e := v.Metrics[metric]; v.Worked() && answer.IsExact(metric, e) {
+// BarLength returns a variant's value of a metric, or 0 if it has none. The bar of a range ends at its center.
+func BarLength(v *answer.VariantSummary, metric string) float64 {
+	if e := v.Metrics[metric]; v.Worked() && !results.IsFailedLatency(metric, e.Center) {
 		return e.Center
 	}
 	return 0
