@@ -37,7 +37,7 @@ func TestBuiltInExperimentsKeepTheirSubject(t *testing.T) {
 	for args, want := range map[string][]string{
 		"target=mystore":        slices.Concat(general, []string{"memory", "storage"}),
 		"target=raftkv,mystore": slices.Concat(general, []string{"memory", "storage"}),
-		"endpoints":             slices.Concat(general, []string{"reads", "throughput"}),
+		"endpoints":             slices.Concat(general, []string{"reads", "throughput", "throughput-short"}),
 	} {
 		if testing.Short() && args != "target=mystore" {
 			continue
