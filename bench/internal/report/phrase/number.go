@@ -104,13 +104,21 @@ func Delta(ratio stats.Estimate) string {
 	return humanize.Delta(ratio.Center)
 }
 
-// DeltaBounds formats the interval of a ratio in the notation of its center: "[-88%, -85%]"
-// or "[2.0x, 2.6x]". It returns "" if there is no interval, or if its ends print alike.
+// DeltaBounds formats the interval of a ratio in the notation of its center: "[-88%, -85%]" or "[2.0x, 2.6x]". If the
+// ends print alike, it says how close they are to a significant center: "within 1%". It returns "" if there is no
+// interval.
 func DeltaBounds(ratio stats.Estimate) string {
 	if !ratio.HasInterval() || ratio.DirectionOnly {
 		return ""
 	}
-	return humanize.DeltaBounds(ratio.Center, ratio.Lo, ratio.Hi)
+	if bounds := humanize.DeltaBounds(ratio.Center, ratio.Lo, ratio.Hi); bounds != "" || !ratio.Significant() {
+		return bounds // an equivalence has a "within" of its own
+	}
+	around := stats.Estimate{Lo: 1 + ratio.Lo - ratio.Center, Hi: 1 + ratio.Hi - ratio.Center} // in percentage points
+	if humanize.IsFactor(ratio.Center) {
+		around = stats.Estimate{Lo: ratio.Lo / ratio.Center, Hi: ratio.Hi / ratio.Center}
+	}
+	return "within " + MaxDeviation(around)
 }
 
 // CI labels the [DeltaBounds] of a ratio, if it has any: "95% CI [-88%, -85%]".
