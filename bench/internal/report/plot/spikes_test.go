@@ -47,13 +47,12 @@ func TestTimeSeriesOmitsPercentilesThatFallOnFailures(t *testing.T) {
 	trial := &results.Trial{LoadResult: results.LoadResult{Operations: 3000, WindowS: 3}}
 	for i, failed := range []uint64{0, 20, 0} {
 		trial.Series = append(trial.Series, results.Point{
-			OffsetS: float64(i), Operations: 1000, Errors: failed, P50Ns: 1e6, P99Ns: 2e6, MaxNs: 3e6,
+			OffsetS: float64(i), Operations: 1000, Errors: failed, P50Ns: 1, P99Ns: 2, MaxNs: 3,
 		})
 	}
 	series := plot.LatencyOverTime([]*results.Trial{trial}, chart.Linear(3)).Series
 	require.Len(t, series, 3)
 	p99, p50 := series[1], series[2]
-	assert.Len(t, p50.Points, 3)
-	require.Len(t, p99.Points, 2)
-	assert.True(t, p99.Points[1].AfterGap)
+	assert.Equal(t, "0:1 0.5:1 1.5:1 2.5:1 3:1", vertices(p50, 3))
+	assert.Equal(t, "0:2 0.5:2 1:2 | 2:2 2.5:2 3:2", vertices(p99, 3))
 }

@@ -87,46 +87,26 @@ type trialSeries struct{ throughput, p50, p99, max chart.Series }
 // percentile is empty if the average interval has too few samples for it. Judging each interval by
 // itself would hide the stalls.
 func newTrialSeries(t *results.Trial) trialSeries {
-	var throughput, p50, p99, highest chart.Series
-	throughput.Style = chart.Color(0)
+	style := chart.Color(0)
 	if t.Outcome != results.OutcomeOK {
-		throughput.Style = chart.Faint
+		style = chart.Faint
 	}
-	p50.Style = throughput.Style
-	p99.Style = chart.Color(1)
-	highest.Style = chart.Color(2)
-
-	window := t.SeriesInWindow()
-	interval := window[1].OffsetS
+	window, outage := t.SeriesInWindow(), totalOutage(t)
+	periods := servedPeriods(window, outage)
 	perInterval := t.Operations / uint64(len(window))
-	outage := totalOutage(t)
-	for i, p := range window {
-		x, isServed := placeInterval(p.OffsetS, p.OffsetS+interval, outage)
-		add := func(s *chart.Series, y float64, isAfterGap bool) {
-			s.Points = append(s.Points, chart.Point{
-				X:        x,
-				Y:        stats.Estimate{Center: y},
-				AfterGap: isAfterGap,
-			})
-		}
-		if isServed {
-			add(&throughput, float64(p.Operations)/interval, false)
-		}
-		addPercentile := func(s *chart.Series, quantile float64, ns int64) {
-			if hasPercentile(p, quantile) && p.P50Ns > 0 && answer.HasSamplesFor(quantile, perInterval) {
-				add(s, float64(ns), i > 0 && !hasPercentile(window[i-1], quantile))
-			}
-		}
-		addPercentile(&p50, 0.5, p.P50Ns)
-		addPercentile(&p99, 0.99, p.P99Ns)
-		if p.MaxNs > 0 {
-			add(&highest, float64(p.MaxNs), i > 0 && window[i-1].Operations == 0) // an outage has no latency
-		}
+	percentile := func(quantile float64, ns func(period) int64) []chart.Point {
+		return lineThrough(periods, func(p period) (float64, bool) {
+			isKnown := hasPercentile(p.Point, quantile) && p.P50Ns > 0
+			return float64(ns(p)), isKnown && answer.HasSamplesFor(quantile, perInterval)
+		})
 	}
-	if outage.To > outage.From {
-		throughput.Points = withOutage(throughput.Points, max(outage.From, 0), min(outage.To, float64(len(window))*interval))
+	maxima := lineThrough(periods, func(p period) (float64, bool) { return float64(p.MaxNs), p.MaxNs > 0 })
+	return trialSeries{
+		throughput: chart.Series{Style: style, Points: throughputLine(window, outage)},
+		p50:        chart.Series{Style: style, Points: percentile(0.5, func(p period) int64 { return p.P50Ns })},
+		p99:        chart.Series{Style: chart.Color(1), Points: percentile(0.99, func(p period) int64 { return p.P99Ns })},
+		max:        chart.Series{Style: chart.Color(2), Points: maxima},
 	}
-	return trialSeries{throughput: throughput, p50: p50, p99: p99, max: highest}
 }
 
 // totalOutage returns the downtime of a trial. It is empty if there was none, or if some type of operation was
@@ -140,30 +120,79 @@ func totalOutage(t *results.Trial) chart.Span {
 	return downtimeSpan(t)
 }
 
-// withOutage makes a line of throughput drop to zero between two times. It stays level until the first, so that it
-// does not seem to fall before the fault.
-func withOutage(points []chart.Point, from, to float64) []chart.Point {
-	i, _ := slices.BinarySearchFunc(points, from, func(p chart.Point, x float64) int { return cmp.Compare(p.X, x) })
-	edges := []chart.Point{{X: min(from, to)}, {X: to}}
-	if i > 0 {
-		edges = slices.Insert(edges, 0, chart.Point{X: edges[0].X, Y: points[i-1].Y})
-	}
-	return slices.Insert(points, i, edges...)
+// period is an interval of a time series, without the part that an outage covers. Times are in seconds.
+type period struct {
+	results.Point
+	from, to float64 // where it is drawn
+	served   float64 // the time in which its operations can have completed
 }
 
-// placeInterval returns where to draw the responses of an interval: in the middle of its longer part outside an
-// outage. The middle of the whole could put the backlog that follows the outage inside it. isServed is false if the
-// outage covers the interval.
-func placeInterval(from, to float64, outage chart.Span) (x float64, isServed bool) {
-	before := min(to, outage.From) - from
-	after := to - max(from, outage.To)
-	switch {
-	case before <= 0 && after <= 0:
-		return (from + to) / 2, false
-	case before > after:
-		return from + before/2, true
+// servedPeriods returns the intervals of a window that an outage does not cover. One that has time on both sides is
+// drawn after it, because it has the backlog, and its predecessor then lasts until the outage.
+func servedPeriods(window []results.Point, outage chart.Span) (periods []period) {
+	interval := window[1].OffsetS
+	for i, point := range window {
+		p := period{Point: point, from: float64(i) * interval, to: float64(i+1) * interval}
+		before, after := max(0, min(p.to, outage.From)-p.from), max(0, p.to-max(p.from, outage.To))
+		if p.served = before + after; p.served == 0 {
+			continue
+		}
+		if before > 0 && after > 0 && i > 0 {
+			periods[i-1].to = outage.From
+		}
+		if after > 0 {
+			p.from = max(p.from, outage.To)
+		} else {
+			p.to = min(p.to, outage.From)
+		}
+		periods = append(periods, p)
 	}
-	return to - after/2, true
+	return periods
+}
+
+// throughputLine has the rate of each period, and is zero exactly during an outage. Less than half an interval joins
+// its neighbor, because the rate of a few milliseconds is noise.
+func throughputLine(window []results.Point, outage chart.Span) []chart.Point {
+	interval := window[1].OffsetS
+	var merged []period
+	for _, p := range servedPeriods(window, outage) {
+		if i := len(merged) - 1; i >= 0 && merged[i].to == p.from && min(merged[i].served, p.served) < interval/2 {
+			merged[i].to = p.to
+			merged[i].served += p.served
+			merged[i].Operations += p.Operations
+		} else {
+			merged = append(merged, p)
+		}
+	}
+	points := lineThrough(merged, func(p period) (float64, bool) { return float64(p.Operations) / p.served, true })
+	if end := min(outage.To, float64(len(window))*interval); end > outage.From {
+		i := len(xslices.Filter(points, func(p chart.Point) bool { return p.X <= outage.From }))
+		if i < len(points) {
+			points[i].AfterGap = false
+		}
+		points = slices.Insert(points, i, chart.Point{X: outage.From}, chart.Point{X: end})
+	}
+	return points
+}
+
+// lineThrough connects the middles of adjacent periods that have a value. Before and after a gap, the line stays level
+// to the end of its period, so that it reaches a fault, and a single period is visible.
+func lineThrough(periods []period, value func(period) (y float64, ok bool)) (points []chart.Point) {
+	for _, p := range periods {
+		y, ok := value(p)
+		if !ok {
+			continue
+		}
+		at := func(x float64) chart.Point { return chart.Point{X: x, Y: stats.Estimate{Center: y}} }
+		if last := len(points) - 1; last >= 0 && points[last].X == p.from {
+			points = points[:last]
+		} else {
+			points = append(points, at(p.from))
+			points[last+1].AfterGap = last >= 0
+		}
+		points = append(points, at((p.from+p.to)/2), at(p.to))
+	}
+	return points
 }
 
 // hasPercentile reports whether a quantile of an interval's operations falls on an acknowledged

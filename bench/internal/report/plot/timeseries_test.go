@@ -1,6 +1,8 @@
 package plot_test
 
 import (
+	"fmt"
+	"math"
 	"strings"
 	"testing"
 
@@ -92,22 +94,69 @@ func backlogRun() (*results.Run, *results.Trial) {
 	return b.Run, t
 }
 
-func TestTimelineHasNoThroughputInsideTheDowntime(t *testing.T) {
-	run, trial := backlogRun()
-	around := func() (xs, ys []float64) {
-		for _, p := range plot.TimelineCharts(reporttest.NewReport(run))[0].Series[0].Points[2:7] {
-			xs = append(xs, p.X)
-			ys = append(ys, p.Y.Center)
+// vertices lists the points of a line up to a time. A bar marks a gap.
+func vertices(s chart.Series, until float64) string {
+	var all []string
+	for _, p := range s.Points {
+		if p.AfterGap {
+			all = append(all, "|")
 		}
-		return xs, ys
+		if p.X <= until {
+			all = append(all, fmt.Sprintf("%.3g:%.0f", p.X, p.Y.Center))
+		}
 	}
-	xs, ys := around()
-	assert.InDeltaSlice(t, []float64{0.45, 0.5, 0.5, 0.95, 0.975}, xs, 1e-9)
-	assert.InDeltaSlice(t, []float64{250, 250, 0, 0, 1250}, ys, 1e-9)
+	return strings.Join(all, " ")
+}
 
+// The load has 500 ops/s, and an interval lasts 200 ms.
+func TestFailoverIsDrawnAsItWas(t *testing.T) {
+	for name, tt := range map[string]struct {
+		from, to            float64
+		operations          []uint64 // of the first intervals
+		throughput, latency string
+	}{
+		"in the middle of an interval": {
+			from: 0.32, to: 0.68, operations: []uint64{100, 60, 0, 240},
+			throughput: "0:500 0.1:500 0.26:500 0.32:500 0.32:0 0.68:0 0.68:2000 0.74:2000 0.9:500",
+			latency:    "0:1 0.1:1 0.26:2 0.32:2 | 0.68:4 0.74:4 0.9:5",
+		},
+		"just after the first interval": {
+			from: 0.202, to: 0.798, operations: []uint64{101, 0, 0, 1},
+			throughput: "0:500 0.101:500 0.202:500 0.202:0 0.798:0 0.798:500 0.899:500",
+			latency:    "0:1 0.1:1 0.2:1 | 0.798:4 0.799:4 0.9:5",
+		},
+		"within one interval": {
+			from: 0.34, to: 0.38, operations: []uint64{100, 80},
+			throughput: "0:500 0.17:500 0.34:500 0.34:0 0.38:0 0.38:500 0.39:500 0.5:500 0.7:500 0.9:500",
+			latency:    "0:1 0.17:1 0.34:1 | 0.38:2 0.39:2 0.5:3 0.7:4 0.9:5",
+		},
+		"without a recovery": {
+			from: 0.2, to: 5, operations: []uint64{100, 0, 0, 0, 0, 0, 0, 0, 0, 0},
+			throughput: "0:500 0.1:500 0.2:500 0.2:0",
+			latency:    "0:1 0.1:1 0.2:1",
+		},
+	} {
+		run, trial := backlogRun()
+		trial.DowntimeStartS, trial.DowntimeNs = tt.from, int64(math.Round(1e9*(tt.to-tt.from)))
+		for i := range trial.Series {
+			p := &trial.Series[i]
+			if p.Operations = 100; i < len(tt.operations) {
+				p.Operations = tt.operations[i]
+			}
+			p.MaxNs = int64(min(1, p.Operations)) * int64(i+1)
+		}
+		r := reporttest.NewReport(run)
+		latency := reporttest.ChartsOf([]doc.Block{plot.TimeSeries(r)["v01"]})[0]
+		assert.Equal(t, tt.throughput, vertices(plot.TimelineCharts(r)[0].Series[0], 1), name)
+		assert.Equal(t, tt.latency, vertices(latency.Series[0], 1), name)
+	}
+}
+
+func TestTimelineHasNoOutageIfSomeOperationsWereServed(t *testing.T) {
+	run, trial := backlogRun()
 	trial.DowntimeByOperation = map[string]int64{"put": 450e6, "get": 1e6}
-	xs, _ = around()
-	assert.InDeltaSlice(t, []float64{0.5, 0.7, 0.9, 1.1, 1.3}, xs, 1e-9, "gets were served throughout")
+	throughput := plot.TimelineCharts(reporttest.NewReport(run))[0].Series[0]
+	assert.Equal(t, "0:500 0.1:500 0.3:500 0.5:250 0.7:0 0.9:1250", vertices(throughput, 1))
 }
 
 func TestTimelineShadesNoOrdinaryWait(t *testing.T) {

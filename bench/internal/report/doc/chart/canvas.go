@@ -74,9 +74,7 @@ func (c *canvas) addLine(s *Series, x, y ruler) {
 		vertex := x.coordinate(p.X) + " " + y.coordinate(p.Y.Center)
 		switch {
 		case p.Y.Scattered: // it has no mean for the line to pass through
-		case p.AfterGap, i > 0 && s.Points[i-1].Y.Scattered: // the short stroke keeps a point between two gaps visible
-			line.WriteString("M" + vertex + "h1")
-		case i == 0:
+		case i == 0, p.AfterGap, s.Points[i-1].Y.Scattered:
 			line.WriteString("M" + vertex)
 		default:
 			line.WriteString("L" + vertex)
