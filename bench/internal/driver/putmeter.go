@@ -1,6 +1,7 @@
 package driver
 
 import (
+	"cmp"
 	"math/bits"
 	"sync"
 	"time"
@@ -38,6 +39,10 @@ type PutPath struct {
 	Transfer Cost
 	// RoundTrip is the longest one between two nodes.
 	RoundTrip time.Duration
+	// ChunkSize is the size of the chunks of a put if each is a unary RPC, and otherwise 0. All but the last add a
+	// ChunkRoundTrip.
+	ChunkSize      int
+	ChunkRoundTrip time.Duration
 }
 
 // Cost is a time that grows with the size of a write.
@@ -64,6 +69,7 @@ type putMeter struct {
 	puts, bytes int           // in flight
 	silence     *silence      // the current one; nil if no put is in flight
 	stalled     time.Duration // the sum of all stalls so far
+	inChunks    time.Duration // the sum of the round trips of chunks, over the puts that have succeeded
 	lastFsync   fsync         // the one that has ended last, on any node
 }
 
@@ -91,7 +97,7 @@ func newPutMeter(path *PutPath) *putMeter {
 	if path == nil {
 		return nil
 	}
-	stages := []string{"hardware", "queueing", "code"}
+	stages := []string{"hardware", "chunks", "behind_chunks", "queueing", "code"}
 	return &putMeter{path: *path, stages: metric.NewBreakdown(stages...), bySize: metric.NewBySize(stages...)}
 }
 
@@ -128,7 +134,7 @@ func (m *putMeter) timePut(keySize, valueSize int, put func() response) response
 	if m.silence == nil {
 		m.beginSilence(start)
 	}
-	first := m.silence
+	first, inChunksBefore := m.silence, m.inChunks
 	m.mu.Unlock()
 
 	r := put()
@@ -146,13 +152,24 @@ func (m *putMeter) timePut(keySize, valueSize int, put func() response) response
 	if !m.lastFsync.start.Before(start) { // it has most likely completed the quorum, and a slow one is no queue
 		unqueued = max(0, unqueued+m.lastFsync.deviation)
 	}
+	var chunks time.Duration
+	if m.path.ChunkSize > 0 && r.err == nil { // framing makes a put of exactly one chunk's size need two
+		chunks = time.Duration(size/m.path.ChunkSize) * m.path.ChunkRoundTrip
+	}
+	behindChunks := m.inChunks - inChunksBefore
+	m.inChunks += chunks
 	m.mu.Unlock()
 
 	if r.err == nil {
-		total := end.Sub(start)
-		hardware := min(total, unqueued)
-		code = min(code, total-hardware)
-		stages := []int64{int64(hardware), int64(total - hardware - code), int64(code)}
+		rest := end.Sub(start)
+		take := func(d time.Duration) int64 {
+			d = min(d, rest)
+			rest -= d
+			return int64(d)
+		}
+		hardware, ownChunks, stalled := take(unqueued), take(chunks), take(code)
+		otherChunks := take(behindChunks)
+		stages := []int64{hardware, ownChunks, otherChunks, int64(rest), stalled}
 		m.stages.RecordParts(1, stages...)
 		m.bySize.Of(metric.SizeClassOf(valueSize)).RecordParts(1, stages...)
 	}
@@ -167,7 +184,8 @@ func (m *putMeter) endSilence(now time.Time) {
 	s := m.silence
 	m.silence = nil
 
-	onLinks := m.path.Transfer.of(m.bytes) + m.path.RoundTrip*time.Duration(minRoundTrips+m.bytes/bytesPerRoundTrip)
+	roundTrips := minRoundTrips + m.bytes/min(bytesPerRoundTrip, cmp.Or(m.path.ChunkSize, bytesPerRoundTrip))
+	onLinks := m.path.Transfer.of(m.bytes) + m.path.RoundTrip*time.Duration(roundTrips)
 	// A Raft loop that chooses at random between storing a batch and responding to one can store several in a row,
 	// and each further one is half as likely. So the allowance grows with the logarithm of the backlog. It needs a
 	// limit at all because new puts keep the disks busy while a state machine stalls.

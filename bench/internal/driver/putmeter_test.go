@@ -80,3 +80,31 @@ func TestPutMeter(t *testing.T) {
 		})
 	}
 }
+
+// Each put has 33 chunks, which are so small that they would pass for a stall. The second waits for those of the first.
+func TestPutMeterNamesTheRoundTripsOfChunks(t *testing.T) {
+	const ms = time.Millisecond
+	testutil.InVirtualTime(t, func(t *testing.T) {
+		m := newPutMeter(&PutPath{
+			Unqueued: Cost{Fixed: 3 * ms}, RoundTrip: 2 * ms, ChunkSize: 1 << 10, ChunkRoundTrip: 2 * ms,
+		})
+		var all sync.WaitGroup
+		for _, latency := range []time.Duration{67 * ms, 134 * ms} {
+			all.Go(func() {
+				m.timePut(16, 32<<10, func() response {
+					time.Sleep(latency)
+					return response{}
+				})
+			})
+		}
+		all.Wait()
+
+		got := map[string]time.Duration{}
+		for i, mean := range m.stages.Snapshot().PartMeans(0, 1) {
+			got[m.stages.Parts[i]] = time.Duration(2 * mean)
+		}
+		assert.Equal(t, map[string]time.Duration{
+			"hardware": 6 * ms, "chunks": 128 * ms, "behind_chunks": 64 * ms, "queueing": 3 * ms, "code": 0,
+		}, got)
+	})
+}

@@ -96,3 +96,14 @@ func HasOversizedValues(s *variant.Spec) bool {
 	limitsEntries := s.HasFollowers() || WritePath(s).PacksEntries
 	return s.HasDesign() && limitsEntries && !isReadOnly && LargestValue(&s.Load) > MaxValueSize(s)
 }
+
+// UnaryChunkSize returns the size of the chunks into which the leader cuts a large write if each is a unary RPC, and
+// otherwise 0.
+func UnaryChunkSize(s *variant.Spec) setting.Size {
+	m := newModel(s)
+	if !m.isUnary() || len(m.followers) == 0 || !transport.LookupChunking(m.leader.Chunking).CutsEntries {
+		return 0
+	}
+	size, _ := m.frameSize(&m.followers[0])
+	return size
+}

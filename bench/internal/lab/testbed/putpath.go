@@ -39,6 +39,7 @@ func putPath(s *variant.Spec) *driver.PutPath {
 		p.Unqueued.SecondsPerByte += max(secondsPerByte(quorum.LinkBandwidth), onInterface)
 		p.Transfer.SecondsPerByte = maxEncodingFactor * (secondsPerByte(arithmetic.LinkCapacity(worst)) + onInterface)
 		p.RoundTrip = 2 * (worst.LinkDelay + worst.LinkJitter)
+		p.ChunkSize, p.ChunkRoundTrip = int(arithmetic.UnaryChunkSize(s)), 2*quorum.LinkDelay
 	}
 	return p
 }

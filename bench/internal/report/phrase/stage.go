@@ -65,6 +65,16 @@ var stageInfos = map[stage.Stage]stageInfo{
 		description: "what the emulated links and disks take for a write that waits for no other",
 		spent:       "in the round trip and the fsync",
 	},
+	stage.Chunks: {
+		name:        "round trips of its chunks",
+		description: "one for each chunk but the last, because a unary RPC waits for the response to the previous one",
+		spent:       "in the round trips of its chunks",
+	},
+	stage.BehindChunks: {
+		name:        "round trips of earlier chunks",
+		description: "the same for the chunks of the writes that are ahead of it",
+		spent:       "waiting for the round trips of earlier writes' chunks",
+	},
 	stage.Queueing: {
 		name:        "queueing and other waits",
 		description: "the rest: behind other writes for a disk, a link, a limit or the code, and in further fsyncs",

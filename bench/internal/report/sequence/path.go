@@ -36,7 +36,7 @@ func (s scene) path() path {
 		p := writePath(s.Variant, r)
 		measured := s.stageTimes(stage.WritePath)
 		p.attribute(arriving, measured,
-			stage.WriteClient, stage.Queue, stage.FlowControl, stage.Replication, stage.Queueing)
+			stage.WriteClient, stage.Queue, stage.FlowControl, stage.Replication, stage.BehindChunks, stage.Queueing)
 		p.attribute(responding, measured, stage.WriteClient, stage.Apply, stage.Respond, stage.Queueing)
 		return p
 	case strings.HasSuffix(r.Class, "get"), r.Class == "scan":

@@ -65,9 +65,11 @@ const (
 
 // The stages of hosted nodes, which the lab times from the outside.
 const (
-	Hardware Stage = "write/hardware" // the round trips and the fsync of a write that waits for no other
-	Queueing Stage = "write/queueing" // whatever Hardware and Code leave
-	Code     Stage = "write/code"     // while no write completes, for longer than links and fsyncs can explain
+	Hardware     Stage = "write/hardware"      // the round trips and the fsync of a write that waits for no other
+	Chunks       Stage = "write/chunks"        // the further round trips of a write whose chunks are unary RPCs
+	BehindChunks Stage = "write/behind_chunks" // the Chunks of the writes that complete while it waits
+	Queueing     Stage = "write/queueing"      // whatever the others leave
+	Code         Stage = "write/code"          // while no write completes, for longer than links and fsyncs can explain
 )
 
 // The stages that no node sees. Each is the difference between the means of two distributions.
@@ -91,8 +93,11 @@ const (
 
 // knownStages has the stages of each path in their order.
 var knownStages = map[Path][]Stage{
-	WritePath: {WriteUnsent, Queue, FlowControl, Replication, Disk, Apply, Respond, Hardware, Queueing, Code, WriteClient},
-	GetPath:   {GetUnsent, Confirm, CatchUp, GetClient},
+	WritePath: {
+		WriteUnsent, Queue, FlowControl, Replication, Disk, Apply, Respond,
+		Hardware, Chunks, BehindChunks, Queueing, Code, WriteClient,
+	},
+	GetPath: {GetUnsent, Confirm, CatchUp, GetClient},
 }
 
 // Stage returns the stage of the path that the nodes report under the given name.

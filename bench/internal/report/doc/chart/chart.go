@@ -105,7 +105,7 @@ const MaxSeries = 6
 func Color(i int) Style { return Style(fmt.Sprint("c", i%MaxSeries+1)) }
 
 // maxFills is the number of styles that [Fill] returns before it repeats them.
-const maxFills = 10
+const maxFills = 12
 
 // Fill is like [Color] for the segments of a bar. They need no dashes or markers, and have more colors.
 func Fill(i int) Style { return Style(fmt.Sprint("c", i%maxFills+1)) }
