@@ -18,6 +18,7 @@ import (
 	"raftlab/bench/internal/results/rundir"
 	"raftlab/bench/internal/study/all"
 	"raftlab/internal/humanize"
+	"raftlab/internal/xslices"
 )
 
 // maxDetailedRuns is the number of entries that the index summarizes. It only links to older ones,
@@ -112,8 +113,8 @@ func (e *entry) section() doc.Section {
 	}
 	r := e.reports[0]
 	return doc.Section{
-		Title:    r.Run.Experiment.Name,
-		Subtitle: workload(r),
+		Title:    title(r),
+		Subtitle: report.FixedSettings(r).Without(param.Target.Name).Flags(),
 		Link:     reportURL(e.name),
 		Blocks: []doc.Block{
 			doc.Paragraph{Text: r.Run.Experiment.Question},
@@ -182,11 +183,12 @@ func status(r *report.Report) doc.Block {
 	return doc.InFull(append(blocks, page.Shortfalls(r))...)
 }
 
-// workload summarizes what a run measured: its targets, and the settings that they share.
-func workload(r *report.Report) string {
+// title names the experiment of a run, its targets and its events: "load on hashicorp: kill leader at 1s".
+func title(r *report.Report) string {
 	targets := r.ValuesOf(param.Target.Name)
 	for i, target := range targets {
 		targets[i] = cmp.Or(target, param.TargetRaftkv.Value)
 	}
-	return phrase.Join(", ", humanize.List(targets), report.FixedSettings(r).Without(param.Target.Name).Flags())
+	events := xslices.Without(r.ValuesOf(param.Events.Name), "", "none")
+	return phrase.Join(": ", r.Run.Experiment.Name+" on "+humanize.List(targets), humanize.ShortList(events, 1))
 }

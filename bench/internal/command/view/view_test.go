@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"html"
 	"io"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -20,6 +21,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/experiment/design"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/results/rundir"
@@ -126,12 +128,25 @@ func TestIndexSaysWhatEachRunMeasured(t *testing.T) {
 	for _, run := range []*results.Run{runtest.Quick(), runtest.Chunking()} {
 		runtest.Save(t, filepath.Join(root, run.Experiment.Name), run)
 	}
-	heading := regexp.MustCompile(`<h2><a href="[^"]*">([^<]*)</a>\s+<small class="soft">raftkv, value-size=`)
+	heading := regexp.MustCompile(`<h2><a href="[^"]*">([^<]*)</a>\s+<small class="soft">value-size=`)
 	var got []string
 	for _, match := range heading.FindAllStringSubmatch(serve(t, root, "/").Body.String(), -1) {
 		got = append(got, match[1])
 	}
-	assert.ElementsMatch(t, []string{"chunk-size", "quick"}, got)
+	assert.ElementsMatch(t, []string{"chunk-size on raftkv", "quick on raftkv"}, got)
+}
+
+func TestIndexShowsAFailover(t *testing.T) {
+	b := runtest.NewBuilder(3, results.ExperimentInfo{Name: "load", Repetitions: 1, DurationS: 5})
+	b.AddMeasured(200, 4e6)
+	b.AddTrials()
+	maps.Copy(b.Run.Variants[0].Config, map[string]string{"target": "hashicorp", "events": "kill leader at 1s"})
+	b.Run.Trials[0].DowntimeResult = results.DowntimeResult{DowntimeStartS: 1, DowntimeNs: 2140e6}
+	root := t.TempDir()
+	runtest.Save(t, filepath.Join(root, "run"), runtest.Plan(b.Run, design.Question{Kind: results.RunLoad}))
+	index := serve(t, root, "/").Body.String()
+	assert.Contains(t, index, ">load on hashicorp: kill leader at 1s</a>")
+	assert.Contains(t, index, "<p>Downtime: 2.14 s. Throughput: ")
 }
 
 func TestIndexShowsFailures(t *testing.T) {

@@ -33,6 +33,9 @@ func OfLoad(r *report.Report) report.Findings {
 	if usage.Value != "" {
 		conclusion = usage.Name + ": " + usage.Value + "."
 	}
+	if m.downtime(r) != "" { // the throughput alone would pass for that of a healthy cluster
+		conclusion = "Downtime: " + describeDowntime(r, m.VariantSummary) + ". " + conclusion
+	}
 	f := newFindings(r, conclude)
 	f.Results[0].Text = conclusion
 	f.Stats = m.stats(r)
