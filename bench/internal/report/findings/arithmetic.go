@@ -48,11 +48,21 @@ func calculatedBaseline(run *results.Run) Calculated {
 // ceilingsTable has the lowest limits on the throughput.
 func ceilingsTable(run *results.Run) doc.Table {
 	t := doc.Table{Columns: slices.Concat(
-		doc.TextColumns(arithmeticHeading), doc.NumberColumns("ops/s", "used"), doc.TextColumns(""),
+		doc.TextColumns(arithmeticHeading), doc.NumberColumns("ops/s", "used"), doc.TextColumns("", ""),
 	)}
-	t.Rows = calculatedBaseline(run).ceilingRows(maxShownCeilings, func(c results.Ceiling) string {
-		return nameOfCeiling(results.OptionsOf(run.Presets), &run.Variants[0], c)
+	v := calculatedBaseline(run)
+	rows := v.ceilingRows(maxShownCeilings, func(c results.Ceiling) string {
+		return nameOfCeiling(results.OptionsOf(run.Presets), v.Variant, c)
 	})
+	mark := "← binds"
+	if ceiling, _ := v.MaxThroughput(); v.Rate() > 0 && v.Rate() < ceiling {
+		mark = "← would bind first"
+	}
+	for _, row := range rows {
+		t.AddRow(slices.Insert(row, len(row)-1, mark)...)
+		t.Notes = []string{"Each row is the most throughput that one setting allows."}
+		mark = ""
+	}
 	t.DropEmptyColumns()
 	return t
 }
@@ -141,7 +151,7 @@ func arithmeticNotes(run *results.Run) []string {
 		notes = append(notes, "If a follower has to catch up, a deadline on the RPCs between your nodes must exceed "+
 			formatEstimate(a.LongestRPC)+". raftkv has none, so no trial shows a timeout.")
 	}
-	return append(notes, "These are estimates, and leave out the CPU.")
+	return append(notes, "These estimates are calculated from the settings, and leave out the CPU.")
 }
 
 // describeOverload says what hardware the rate of the baseline needs, or returns "" if it has that.

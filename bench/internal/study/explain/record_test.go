@@ -75,7 +75,8 @@ func pageOf(t *testing.T, r *report.Report) string {
 }
 
 func TestArithmeticIsReported(t *testing.T) {
-	const estimates = " These are estimates, and leave out the CPU."
+	const estimates = " These estimates are calculated from the settings, and leave out the CPU."
+	const rows = " Each row is the most throughput that one setting allows."
 	ceilings := []results.Ceiling{
 		{Setting: "append-count", OpsPerS: 1200, Basis: "a"},
 		{Setting: "batch-count", OpsPerS: 1500, Basis: "b"},
@@ -98,25 +99,31 @@ func TestArithmeticIsReported(t *testing.T) {
 		},
 		"closed loop": {
 			flags: "clients=8", arithmetic: results.Arithmetic{Ceilings: ceilings, MinLatency: latency},
-			want: "By arithmetic ops/s append-count 1.2k a batch-count 1.5k b clients=8 2k c" + estimates,
+			want: "By arithmetic ops/s append-count 1.2k ← binds a batch-count 1.5k b clients=8 2k c" + rows + estimates,
 		},
 		"a limit that is out of reach": {
 			flags:      "clients=8",
 			arithmetic: results.Arithmetic{Ceilings: []results.Ceiling{ceilings[2], {Setting: "x", OpsPerS: 3e6}}},
 			trial:      func(t *results.Trial) { t.OpsPerS = 2000 },
-			want:       "clients=8 2k c" + estimates,
+			want:       "clients=8 2k ← binds c" + rows + estimates,
 		},
 		"an option is named once": {
 			flags: "preset=saved/hashicorp-raft clients=8", arithmetic: results.Arithmetic{Ceilings: ceilings},
-			want: "By arithmetic ops/s MaxAppendEntries 1.2k a clients=8 2k c tcp_wmem/tcp_rmem@2 100k d" + estimates,
+			want: "By arithmetic ops/s MaxAppendEntries 1.2k ← binds a clients=8 2k c tcp_wmem/tcp_rmem@2 100k d" +
+				rows + estimates,
 		},
 		"open loop": {
 			flags: "rate=1000 clients=8", arithmetic: results.Arithmetic{Ceilings: ceilings[2:], MinLatency: latency},
-			want: "By arithmetic ops/s used clients=8 2k 50% c tcp-buffer@2 100k 1% d " +
-				"By arithmetic time lowest mean latency 3 ms e" + estimates,
+			want: "By arithmetic ops/s used clients=8 2k 50% ← would bind first c tcp-buffer@2 100k 1% d" + rows +
+				" By arithmetic time lowest mean latency 3 ms e" + estimates,
 		},
 		"a share that rounds to nothing": {
-			flags: "rate=10", arithmetic: results.Arithmetic{Ceilings: ceilings[3:]}, want: "tcp-buffer@2 100k <0.1% d",
+			flags: "rate=10", arithmetic: results.Arithmetic{Ceilings: ceilings[3:]},
+			want: "tcp-buffer@2 100k <0.1% ← would bind first d",
+		},
+		"an open loop above its limit": {
+			flags: "rate=4000 clients=8", arithmetic: results.Arithmetic{Ceilings: ceilings[2:]},
+			want: "clients=8 2k 200% ← binds c tcp-buffer@2 100k 4% d",
 		},
 		"the log outlasts a snapshot": {
 			flags:      join,
@@ -152,19 +159,19 @@ func TestArithmeticIsReported(t *testing.T) {
 		},
 		"far below": {
 			flags: "preset=saved/hashicorp-raft", arithmetic: results.Arithmetic{Ceilings: ceilings[1:]},
-			want: "MaxAppendEntries 1.5k b",
+			want: "MaxAppendEntries 1.5k ← binds b",
 			gap:  "The baseline reaches only 67% of the 1.5k ops/s that MaxAppendEntries allows by arithmetic.",
 		},
 		"overloaded far below": {
 			flags: "rate=1400", arithmetic: results.Arithmetic{Ceilings: ceilings[1:2]},
 			trial: func(t *results.Trial) { t.Overloaded = true },
-			want:  "batch-count 1.5k 93% b",
+			want:  "batch-count 1.5k 93% ← would bind first b",
 			gap:   "The baseline reaches only 67% of the 1.5k ops/s that batch-count allows by arithmetic.",
 		},
 		"a trial that was cut short shows no gap": {
 			flags: "clients=8", arithmetic: results.Arithmetic{Ceilings: ceilings[2:]},
 			trial: func(t *results.Trial) { t.Stopped = true },
-			want:  "clients=8 2k c",
+			want:  "clients=8 2k ← binds c",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -184,7 +191,7 @@ func TestArithmeticIsReported(t *testing.T) {
 
 			once := func(isWanted bool) int { return map[bool]int{true: 1}[isWanted] }
 			for _, output := range []string{brief, pageOf(t, r), encoded.String(), markdown.String()} {
-				assert.Equal(t, once(tt.want != ""), strings.Count(output, "These are estimates"))
+				assert.Equal(t, once(tt.want != ""), strings.Count(output, "These estimates are calculated"))
 				assert.Equal(t, once(tt.gap != ""), strings.Count(output, "The simulation decides."))
 			}
 		})
