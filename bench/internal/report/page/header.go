@@ -2,7 +2,9 @@ package page
 
 import (
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"raftlab/bench/internal/report"
@@ -51,4 +53,30 @@ func environment(r *report.Report) []doc.Property {
 	env := r.Run.Environment
 	program := xslices.Filter(report.Program(env.Program), func(p doc.Property) bool { return p.Value != "" })
 	return slices.Concat(run, program, report.Machine(env))
+}
+
+// definition lists the values that every setting had in the measured variants, and how they were measured. The text
+// of an experiment that the user has named follows, because its comments explain the variants.
+func definition(r *report.Report) []doc.Block {
+	varied := doc.Properties{Title: "Varied", Layout: doc.Inline}
+	fixed := doc.Properties{Title: "Fixed", Layout: doc.Inline}
+	names := slices.Clone(r.Run.Experiment.Axes)
+	for _, v := range r.Run.MeasuredVariants() {
+		names = slices.AppendSeq(names, maps.Keys(v.Config))
+	}
+	slices.Sort(names)
+	for _, name := range slices.Compact(names) {
+		switch values := xslices.Without(r.ValuesOf(name), ""); {
+		case len(values) > 1:
+			varied.Items = append(varied.Items, doc.Property{Name: name, Value: strings.Join(values, ", ")})
+		case len(values) == 1:
+			fixed.Items = append(fixed.Items, doc.Property{Name: name, Value: values[0]})
+		}
+	}
+	blocks := []doc.Block{doc.Paragraph{Text: r.Conditions().TrialsWithWarmup}, varied, fixed}
+	if info := &r.Run.Experiment; r.Run.Request.Experiment != "" {
+		source := []doc.Block{doc.Code(info.Source)}
+		blocks = append(blocks, doc.Fold{Title: "The file of " + info.Name + ", before presets and flags", Blocks: source})
+	}
+	return blocks
 }

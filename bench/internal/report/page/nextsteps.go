@@ -20,15 +20,13 @@ import (
 // needs. A page also has what it takes to reproduce its run.
 func nextStepsSection(r *report.Report) doc.Section {
 	steps := nextSteps(r)
-	fold := func(title string, content doc.Block) doc.Fold {
-		return doc.Fold{Title: title, Blocks: []doc.Block{content}}
-	}
+	machine := doc.Properties{Layout: doc.Definitions, Items: environment(r)}
 	return doc.Section{ID: "next", Title: "Next steps", Blocks: []doc.Block{
 		doc.InBrief(doc.Commands{Items: append(localSteps(r), steps...)}),
 		doc.InFull(
 			doc.Commands{Items: steps},
-			fold("Experiment definition", doc.Code(r.Run.Experiment.Source)),
-			fold("Machine and build", doc.Properties{Layout: doc.Definitions, Items: environment(r)}),
+			doc.Fold{Title: "Experiment definition", Blocks: definition(r)},
+			doc.Fold{Title: "Machine and build", Blocks: []doc.Block{machine}},
 		),
 	}}
 }
