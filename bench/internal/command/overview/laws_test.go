@@ -36,6 +36,7 @@ import (
 	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/study/compare"
 	"raftlab/bench/internal/testsupport/labtest"
+	"raftlab/bench/internal/testsupport/reporttest"
 	"raftlab/internal/testutil"
 	"raftlab/internal/xslices"
 )
@@ -176,7 +177,7 @@ func outputsOf(t *testing.T, r *report.Report) *outputs {
 	t.Helper()
 	var encoded, document strings.Builder
 	require.NoError(t, export.WriteJSON(&encoded, []*report.Report{r}))
-	require.NoError(t, page.Full(r).WriteHTML(&document))
+	document.WriteString(reporttest.RenderHTML(t, r))
 	var decoded struct {
 		Results []statedResult
 		Overall *statedResult

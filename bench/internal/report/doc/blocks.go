@@ -19,10 +19,11 @@ type Tone string
 
 // The tones, whose values are CSS classes. The zero Tone is that of normal text.
 const (
-	Soft   Tone = "soft"   // secondary information
-	Bad    Tone = "bad"    // a failure
-	Better Tone = "better" // a change for the better
-	Worse  Tone = "worse"  // a change for the worse
+	Soft     Tone = "soft"        // secondary information
+	OnScreen Tone = "soft screen" // like Soft, but not printed
+	Bad      Tone = "bad"         // a failure
+	Better   Tone = "better"      // a change for the better
+	Worse    Tone = "worse"       // a change for the worse
 )
 
 // Paragraph is running text.

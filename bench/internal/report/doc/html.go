@@ -27,18 +27,19 @@ var templates = template.New("page")
 
 func init() { //nolint:gochecknoinits // the templates and blocksHTML refer to each other
 	template.Must(templates.Funcs(template.FuncMap{
-		"one":         blocksHTML,
-		"all":         func(blocks []Block) (template.HTML, error) { return blocksHTML(blocks...) },
-		"shown":       func(blocks []Block) []Block { return shown(blocks, Full) },
-		"stylesheet":  func() template.CSS { return template.CSS(stylesheet) }, //nolint:gosec // embedded
-		"splitAtLink": splitAtLink,
-		"wholeFlags":  wholeFlags,
-		"barLength":   barLength,
-		"hasBars":     Table.hasBars,
-		"verdictOf":   Table.verdictOf,
-		"isAlert":     func(n Note) bool { return n.Severity == Alert },
-		"isBanner":    func(n Note) bool { return n.Severity >= Warning },
-		"unavailable": func() string { return unavailable },
+		"one":            blocksHTML,
+		"all":            func(blocks []Block) (template.HTML, error) { return blocksHTML(blocks...) },
+		"shown":          func(blocks []Block) []Block { return shown(blocks, Full) },
+		"stylesheet":     func() template.CSS { return template.CSS(stylesheet) }, //nolint:gosec // embedded
+		"splitAtLink":    splitAtLink,
+		"wholeFlags":     wholeFlags,
+		"barLength":      barLength,
+		"hasBars":        Table.hasBars,
+		"verdictOf":      Table.verdictOf,
+		"withoutDetails": Table.withoutDetails,
+		"isAlert":        func(n Note) bool { return n.Severity == Alert },
+		"isBanner":       func(n Note) bool { return n.Severity >= Warning },
+		"unavailable":    func() string { return unavailable },
 	}).Parse(pageTemplates))
 }
 

@@ -86,6 +86,20 @@ func (t Table) verdictOf(row []string) string {
 	return ""
 }
 
+// withoutDetails returns a copy of the table whose rows do not expand, or nil if none does.
+func (t Table) withoutDetails() *Table {
+	plain, expands := map[int]RowExtras{}, false
+	for i, extras := range t.Extras {
+		plain[i] = RowExtras{Tone: extras.Tone}
+		expands = expands || extras.Details != nil
+	}
+	if !expands {
+		return nil
+	}
+	t.Extras = plain
+	return &t
+}
+
 // AddRow appends a row or, given a single cell, a subheading.
 func (t *Table) AddRow(cells ...string) { t.Rows = append(t.Rows, cells) }
 

@@ -11,6 +11,7 @@ import (
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/doc/chart"
+	"raftlab/bench/internal/report/page"
 	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/testsupport/reporttest"
 )
@@ -22,14 +23,19 @@ func referencePage(t *testing.T) string {
 	t.Helper()
 	r, err := all.Load(reporttest.ReferenceRun)
 	require.NoError(t, err)
-	return reporttest.RenderHTML(t, r)
+	return htmlOf(t, page.Full(r))
+}
+
+func htmlOf(t *testing.T, d doc.Document) string {
+	t.Helper()
+	var html strings.Builder
+	require.NoError(t, d.WriteHTML(&html))
+	return html.String()
 }
 
 func pageOf(t *testing.T, blocks ...doc.Block) string {
 	t.Helper()
-	var page strings.Builder
-	require.NoError(t, doc.Document{Sections: []doc.Section{{Blocks: blocks}}}.WriteHTML(&page))
-	return page.String()
+	return htmlOf(t, doc.Document{Sections: []doc.Section{{Blocks: blocks}}})
 }
 
 // wideTable compares variants that have long names.
@@ -155,16 +161,16 @@ func TestChromiumKeyboardReachesEveryFrame(t *testing.T) {
 func TestChromiumPrintsWholePages(t *testing.T) {
 	b := startBrowser(t)
 	b.call("Emulation.setEmulatedMedia", params{"media": "print"})
-	for name, page := range map[string]string{
+	for name, html := range map[string]string{
 		"reference":  referencePage(t),
-		"chunk-size": reporttest.RenderHTML(t, reporttest.ChunkSizeReport()),
+		"chunk-size": htmlOf(t, page.Full(reporttest.ChunkSizeReport())),
 		"wide":       pageOf(t, doc.Fold{Blocks: []doc.Block{wideTable(), doc.Code(strings.Repeat("long ", 100))}}),
 	} {
-		b.open(page, paper)
+		b.open(html, paper)
 		assert.NotEmpty(t, b.call("Page.printToPDF", params{})["data"], name)
 		b.check(fitsWindow, name)
 		for problem, elements := range map[string]string{
-			"hidden": `all("details > *, .more, td, .frames label").filter(e => !e.checkVisibility())`,
+			"hidden": `all("details > *, .more, td:not(.expandable td), .frames label").filter(e => !e.checkVisibility())`,
 			"cut off": `all(".scroll, pre, .frames").filter(e =>
 				e.scrollWidth > e.clientWidth + 1 || e.scrollHeight > e.clientHeight + 1)`,
 			"overlaps at the end of a page": `all("figure, .panel").filter(e => getComputedStyle(e).display === "grid")`,
@@ -172,4 +178,23 @@ func TestChromiumPrintsWholePages(t *testing.T) {
 			assert.Empty(t, b.eval(elements+`.map(e => e.textContent.slice(0, 40))`), "%s: %s", name, problem)
 		}
 	}
+}
+
+// On paper, the rows of a table are together, and the details of each follow below its name. A screen has one table.
+func TestChromiumPrintsATableBeforeItsDetails(t *testing.T) {
+	b := startBrowser(t)
+	b.open(htmlOf(t, page.Full(reporttest.ChunkSizeReport())), paper)
+	b.eval(`const shown = selector => all("[aria-labelledby=variants] " + selector).filter(e => e.checkVisibility());
+		const rows = () => shown("tr:has(> td.number)").filter(row => row.lastElementChild.checkVisibility());
+		const topOf = e => e.getBoundingClientRect().top`)
+	onScreen := b.eval(`rows().map(row => row.textContent).join()`)
+	b.check(`rows().length > 5 && rows().length === all(".more", all("[aria-labelledby=variants]")[0]).length`)
+
+	b.call("Emulation.setEmulatedMedia", params{"media": "print"})
+	assert.Equal(t, onScreen, b.eval(`rows().map(row => row.textContent).join()`))
+	b.check(`topOf(rows().at(-1)) - topOf(rows()[0]) < innerHeight`, "the table fits on a page")
+	b.check(`shown(".more").length === rows().length && topOf(shown(".more")[0]) > topOf(rows().at(-1))`, "details follow")
+	b.check(`shown(".more").every((details, i) =>
+		details.previousElementSibling.innerText.trim() === rows()[i].firstElementChild.innerText)`, "details are named")
+	b.check(`!document.body.innerText.includes("Expand a row")`)
 }

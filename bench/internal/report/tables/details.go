@@ -23,7 +23,7 @@ func Expandable(r *report.Report) []doc.Block {
 		return doc.Blocks(Variants(r))
 	}
 	return append(withDetails(r, r.Findings.Tables),
-		doc.Paragraph{Text: "Expand a row for its details.", Tone: doc.Soft},
+		doc.Paragraph{Text: "Expand a row for its details.", Tone: doc.OnScreen},
 		doc.Properties{Layout: doc.Legend, Items: legend(r)},
 	)
 }

@@ -62,12 +62,16 @@ func ChartsOf(blocks []doc.Block) []*chart.Chart {
 // markedFlag matches the element in which a page keeps a flag on one line.
 var markedFlag = regexp.MustCompile(`<span class="flag">([^<]*)</span>`)
 
-// Render returns what a function writes. It unmarks the flags of a page, so that a test can search for a command.
+// printedCopy matches the copy of a table that only paper shows.
+var printedCopy = regexp.MustCompile(`(?s)<div class="paper">.*?(<div class="expandable">)`)
+
+// Render returns what a function writes. It unmarks the flags of a page, so that a test can search for a command, and
+// leaves out the printed copies of tables, so that it can count rows.
 func Render(t *testing.T, write func(io.Writer) error) string {
 	t.Helper()
 	var b bytes.Buffer
 	require.NoError(t, write(&b))
-	return markedFlag.ReplaceAllString(b.String(), "$1")
+	return markedFlag.ReplaceAllString(printedCopy.ReplaceAllString(b.String(), "$1"), "$1")
 }
 
 // RenderText returns the brief report, after checking that it suits a narrow terminal.
