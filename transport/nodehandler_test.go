@@ -191,6 +191,7 @@ func TestFollowerForwardsItsRequests(t *testing.T) {
 
 // The learner knows no peer, so it has to respond to the address that the leader announces.
 func TestLearnerCatchesUpThroughALargeSnapshot(t *testing.T) {
+	testutil.SkipIfShort(t)
 	testutil.InVirtualTime(t, func(t *testing.T) {
 		network, nodes := startServices(t, transport.Config{})
 		leader := nodes[1]
