@@ -86,7 +86,6 @@ func TestSettingOfTheLeaderNeedsTheLeadersValues(t *testing.T) {
 		"linger: 5ms, batching@2: linger":                           false,
 		"batch-count@1+2: 4, batching@1: none":                      false,
 		"inflight-read-rounds: 1, op: get, peer-transport@1: unary": false,
-		"merge-appends: true, peer-transport: unary":                false,
 	} {
 		_, err := expandLines("fixed: {" + fixed + "}")
 		if isUsed {
@@ -95,6 +94,11 @@ func TestSettingOfTheLeaderNeedsTheLeadersValues(t *testing.T) {
 			assert.ErrorContains(t, err, "has no effect without", fixed)
 		}
 	}
+}
+
+func TestMergeAppendsNeedsAStream(t *testing.T) {
+	_, err := expandLines("fixed: {peer-transport: unary}; vary: {merge-appends: [false, true]}")
+	assert.ErrorContains(t, err, "has no effect without peer-transport=stream")
 }
 
 func TestPerNodeVariants(t *testing.T) {
