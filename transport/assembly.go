@@ -1,6 +1,9 @@
 package transport
 
-import "slices"
+import (
+	"bytes"
+	"slices"
+)
 
 // maxPreallocation is the most by which an assembly's memory exceeds the bytes that have arrived. It also means
 // that an eighth of the data is copied twice.
@@ -30,8 +33,12 @@ func (a *assembly) write(parts ...[]byte) {
 		return
 	}
 	if a.whole == nil {
-		a.whole = make([]byte, 0, a.size)
 		parts, a.pieces = append(a.pieces, parts...), nil
+		if a.received == a.size {
+			a.whole = bytes.Join(parts, nil) // unlike make, Join does not zero the memory first
+			return
+		}
+		a.whole = make([]byte, 0, a.size)
 	}
 	for _, part := range parts {
 		a.whole = append(a.whole, part...)

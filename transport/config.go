@@ -56,8 +56,8 @@ type Config struct {
 	MaxQueueBytes int64
 	// MaxQueueLength bounds their number, however small they are. A value below 65,536 selects that bound.
 	MaxQueueLength int
-	// GRPCWindow is the HTTP/2 flow-control window of streams and connections, in bytes. Zero
-	// selects gRPC's dynamic window.
+	// GRPCWindow is the HTTP/2 flow-control window of streams and connections, in bytes. The default is
+	// 16 MiB. -1 selects gRPC's dynamic window, which grows to the same size, but costs a ping in each round trip.
 	GRPCWindow int
 	// GRPCWriteBuffer is the number of bytes that gRPC buffers per connection before it writes to
 	// the socket. Zero selects 256 KiB.
@@ -116,6 +116,7 @@ func (c Config) WithDefaults() Config {
 	c.Compression = cmp.Or(c.Compression, CompressionNone)
 	c.MaxMessageSize = cmp.Or(c.MaxMessageSize, 4<<20)
 	c.ChunkSize = cmp.Or(c.ChunkSize, min(1<<20, c.MaxMessageSize))
+	c.GRPCWindow = cmp.Or(c.GRPCWindow, 16<<20)
 	c.MaxQueueBytes = cmp.Or(c.MaxQueueBytes, 512<<20)
 	c.SnapshotTimeout = cmp.Or(c.SnapshotTimeout, 10*time.Second)
 	c.Logger = cmp.Or(c.Logger, slog.Default())
@@ -141,7 +142,7 @@ func (c Config) Validate() error {
 		checkRange("MaxMessageSize", c.MaxMessageSize, MinReceiveLimit, math.MaxInt32),
 		checkRange("ChunkSize", c.ChunkSize, MinReceiveLimit, math.MaxInt),
 		checkRange("MaxQueueBytes", c.MaxQueueBytes, 0, math.MaxInt64),
-		checkRange("GRPCWindow", c.GRPCWindow, 0, math.MaxInt32),
+		checkRange("GRPCWindow", c.GRPCWindow, -1, math.MaxInt32),
 		checkRange("SnapshotTimeout", c.SnapshotTimeout, 0, math.MaxInt64),
 		c.checkTLS(),
 	)

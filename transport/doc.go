@@ -105,7 +105,7 @@
 //
 // With [PeerTransportStream], a lane pipelines its frames on one long-lived stream, and the
 // receiver acknowledges them cumulatively. Raft builds an append for each proposal, and a gRPC message
-// costs more than a small entry does. So the appends that wait in a lane are merged, up to 32 KiB, and
+// costs more than a small entry does. So the appends that wait in a lane are merged, up to 128 KiB, and
 // the follower responds once for all of them. A lane never waits in order to merge.
 //
 // With [PeerTransportUnary], a lane waits for the response to each frame of entries, which limits it

@@ -266,7 +266,7 @@ func startServerOn(t testing.TB, node *fakeNode, cfg Config, l net.Listener) *te
 	cfg.Dial = node.links.PeerPortDialer(dial.OrTCP(cfg.Dial))
 	s.transport = New(cfg, node)
 	options := append(s.transport.ServerOptions(), grpc.StatsHandler(s.wire))
-	if cfg.GRPCWindow == 0 { // the size of a dynamic window depends on timing
+	if cfg.GRPCWindow == 0 { // with the default, few tests would ever fill the window
 		options = append(options, grpc.StaticStreamWindowSize(1<<20), grpc.StaticConnWindowSize(1<<20))
 	}
 	s.grpc = grpc.NewServer(options...)

@@ -12,9 +12,9 @@ const (
 )
 
 // maxMergedOnStream bounds a merged append on a stream, in bytes. Beyond it, the cost of a gRPC message is small
-// beside that of its bytes, and the follower would only get the first entry later. It is also the largest buffer
-// that grpc-go's default pool has below 1 MiB.
-const maxMergedOnStream = 32 << 10
+// beside that of its bytes, and the follower would only get the first entry later. Beside rafthttp, appends of
+// 16 KiB are slower with a bound of 32 KiB, and no faster with one of 256 KiB.
+const maxMergedOnStream = 128 << 10
 
 // takeMerged returns the first of the waiting messages, and the rest. If it is an append, the appends that
 // continue it are merged into it, within the lane's limits.

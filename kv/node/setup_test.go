@@ -123,6 +123,7 @@ func TestSettingsReachTheirComponents(t *testing.T) {
 		{"log-retention=1GiB", "raft", "LogEntries:160000 "},
 		{"log-compaction=unconditional", "raft", "CompactsUnconditionally:true"},
 		{"admission-bytes=7KiB", "raft", "AdmissionBytes:7168"},
+		{"grpc-window=0", "transport", "GRPCWindow:-1 "},
 		{"grpc-window=70KiB", "transport", "GRPCWindow:71680"},
 		{"grpc-window=70KiB", "clients", "initialWindowSize:71680"},
 		{"grpc-window=70KiB", "peers", "initialWindowSize:71680"},

@@ -43,7 +43,7 @@ func (s *Settings) transportConfig() transport.Config {
 		PeerTransport:   s.PeerTransport,
 		Compression:     s.Compression,
 		Lanes:           s.Lanes,
-		GRPCWindow:      int(s.GRPCWindow),
+		GRPCWindow:      cmp.Or(int(s.GRPCWindow), -1),
 		GRPCWriteBuffer: 32 << 10,
 		Codec:           transport.CodecProto,
 		ConnectParams:   grpc.ConnectParams{Backoff: pauses, MinConnectTimeout: 20 * time.Second},
