@@ -47,8 +47,13 @@ func (r *Report) conclusionsOfResults() []doc.Conclusion {
 	all := r.Answer.Results
 	if len(all) > 1 && r.ExceptionOf(&all[1]) != "" {
 		rule := r.Findings.Conclusion(0)
-		for n := 1; n < len(all); n++ {
-			rule.Exceptions = append(rule.Exceptions, r.Findings.Conclusion(n).Statement())
+		for n, result := range all {
+			if n > 0 {
+				rule.Exceptions = append(rule.Exceptions, r.Findings.Conclusion(n).Statement())
+			}
+			if result.Attribution != nil {
+				rule.Reasons = append(rule.Reasons, r.Heading(&result)+": "+r.Explain(result.Attribution))
+			}
 		}
 		return []doc.Conclusion{rule}
 	}

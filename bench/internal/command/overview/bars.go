@@ -1,7 +1,6 @@
 package overview
 
 import (
-	"cmp"
 	"slices"
 
 	"raftlab/bench/internal/report"
@@ -33,14 +32,18 @@ func scalesOf(r *report.Report) []scale {
 	var scales []scale
 	for _, t := range r.Findings.Tables {
 		s := scale{metric: results.MetricByKey(t.Metric)}
+		var sizes []string
 		for _, row := range t.Rows {
 			v := r.Variant(row.Variant)
 			if length := tables.BarLength(v, t.Metric); length > 0 {
 				value := tables.MetricCell(v, t.Metric).PlainText()
 				s.bars = append(s.bars, bar{Row: row, name: nameOf(r, t, row), value: value, length: length})
 				s.longest = max(s.longest, length)
-				s.load = cmp.Or(s.load, phrase.ValueSizes(v.Variant.Config))
+				sizes = append(sizes, phrase.ValueSizes(v.Variant.Config))
 			}
+		}
+		if len(slices.Compact(sizes)) == 1 { // otherwise the rows name them
+			s.load = sizes[0]
 		}
 		if len(s.bars) > 0 {
 			scales = append(scales, s)

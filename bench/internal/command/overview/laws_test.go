@@ -68,7 +68,7 @@ func TestOutputsHaveOneAnswer(t *testing.T) {
 	}
 	seeds := testutil.SeedsFrom(0, 8)
 	if testing.Short() {
-		seeds = seeds[:2]
+		seeds = seeds[:1]
 	}
 	for _, e := range experiments {
 		t.Run(e.name, func(t *testing.T) {

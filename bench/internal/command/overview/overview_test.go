@@ -557,6 +557,13 @@ func TestReasonsFollowTheRun(t *testing.T) {
 }
 
 // Each setting has one conclusion, whatever its loads show, and a run of its own has the same one.
+func TestBarsNameOnlyACommonValueSize(t *testing.T) {
+	run := simulateBuiltIn(t, "chunk-size-short", nil, func(map[string]string) float64 { return 1000 })
+	assert.Equal(t, "2 MiB values", scalesOf(all.NewReport("x", run))[0].load)
+	run.Variants[1].Config["value-size"] = "4KiB"
+	assert.Empty(t, scalesOf(all.NewReport("x", run))[0].load)
+}
+
 func TestEachSettingHasOneConclusion(t *testing.T) {
 	equal := simulateBuiltIn(t, "batching-short", nil, func(map[string]string) float64 { return 1000 })
 	for _, tt := range []struct {

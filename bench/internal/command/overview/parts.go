@@ -14,9 +14,9 @@ type Part struct {
 
 // Parts lists the parts of an overview, in the order in which they are measured and shown.
 var Parts = []Part{
-	{ID: "throughput", Experiment: "throughput-short", RecordedTime: 41 * time.Second},
-	{ID: "batching", Experiment: "batching-short", RecordedTime: 29 * time.Second},
+	{ID: "throughput", Experiment: "throughput-short", RecordedTime: 40 * time.Second},
+	{ID: "batching", Experiment: "batching-short", RecordedTime: 28 * time.Second},
 	{ID: "message-limit", Experiment: "message-limit-short", RecordedTime: 4 * time.Second},
-	{ID: "chunking", Experiment: "chunking-short", RecordedTime: 6 * time.Second},
+	{ID: "chunking", Experiment: "chunking-short", RecordedTime: 4 * time.Second},
 	{ID: "chunk-size", Experiment: "chunk-size-short", RecordedTime: 38 * time.Second},
 }

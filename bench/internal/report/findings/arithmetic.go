@@ -54,10 +54,7 @@ func ceilingsTable(run *results.Run) doc.Table {
 	rows := v.ceilingRows(maxShownCeilings, func(c results.Ceiling) string {
 		return nameOfCeiling(results.OptionsOf(run.Presets), v.Variant, c)
 	})
-	mark := "← binds"
-	if ceiling, _ := v.MaxThroughput(); v.Rate() > 0 && v.Rate() < ceiling {
-		mark = "← would bind first"
-	}
+	mark := "← binds first"
 	for _, row := range rows {
 		t.AddRow(slices.Insert(row, len(row)-1, mark)...)
 		t.Notes = []string{"Each row is the most throughput that one setting allows."}

@@ -31,7 +31,11 @@ func (w wording) conclusion(r *report.Report, result *answer.Result) doc.Conclus
 func conclude(r *report.Report, result *answer.Result) []string {
 	statement := state(r, result)
 	if when := r.ExceptionOf(result); when != "" {
-		statement = cmp.Or(advice.StateException(r, result), "There is no advice if "+when+".")
+		undecided := "There is no advice if " + when + "."
+		if result.Kind == answer.TradeOff {
+			undecided += " " + statement
+		}
+		statement = cmp.Or(advice.StateException(r, result), undecided)
 	}
 	return withRemarks(r, result, statement)
 }

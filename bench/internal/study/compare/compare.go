@@ -36,7 +36,8 @@ func (Study) Analyze(run *results.Run) (answer.Summary, answer.Answer) {
 
 // needsOwnConclusion reports whether a result has something to say that one sentence for all loads would hide.
 func needsOwnConclusion(r answer.Result) bool {
-	return len(r.With(answer.Failed))+len(r.Unexercised)+len(r.Declared) > 0 || r.Repetitions < r.MinRepetitions
+	hasRemark := len(r.With(answer.Failed))+len(r.Unexercised)+len(r.Declared) > 0 || r.CPUSaving != nil
+	return hasRemark || r.Repetitions < r.MinRepetitions
 }
 
 // AnalyzeGroups is like [Study.Analyze] for a study that has no use for curves or an overall result.

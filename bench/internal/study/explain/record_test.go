@@ -99,31 +99,31 @@ func TestArithmeticIsReported(t *testing.T) {
 		},
 		"closed loop": {
 			flags: "clients=8", arithmetic: results.Arithmetic{Ceilings: ceilings, MinLatency: latency},
-			want: "By arithmetic ops/s append-count 1.2k ← binds a batch-count 1.5k b clients=8 2k c" + rows + estimates,
+			want: "By arithmetic ops/s append-count 1.2k ← binds first a batch-count 1.5k b clients=8 2k c" + rows + estimates,
 		},
 		"a limit that is out of reach": {
 			flags:      "clients=8",
 			arithmetic: results.Arithmetic{Ceilings: []results.Ceiling{ceilings[2], {Setting: "x", OpsPerS: 3e6}}},
 			trial:      func(t *results.Trial) { t.OpsPerS = 2000 },
-			want:       "clients=8 2k ← binds c" + rows + estimates,
+			want:       "clients=8 2k ← binds first c" + rows + estimates,
 		},
 		"an option is named once": {
 			flags: "preset=saved/hashicorp-raft clients=8", arithmetic: results.Arithmetic{Ceilings: ceilings},
-			want: "By arithmetic ops/s MaxAppendEntries 1.2k ← binds a clients=8 2k c tcp_wmem/tcp_rmem@2 100k d" +
+			want: "By arithmetic ops/s MaxAppendEntries 1.2k ← binds first a clients=8 2k c tcp_wmem/tcp_rmem@2 100k d" +
 				rows + estimates,
 		},
 		"open loop": {
 			flags: "rate=1000 clients=8", arithmetic: results.Arithmetic{Ceilings: ceilings[2:], MinLatency: latency},
-			want: "By arithmetic ops/s used clients=8 2k 50% ← would bind first c tcp-buffer@2 100k 1% d" + rows +
+			want: "By arithmetic ops/s used clients=8 2k 50% ← binds first c tcp-buffer@2 100k 1% d" + rows +
 				" By arithmetic time lowest mean latency 3 ms e" + estimates,
 		},
 		"a share that rounds to nothing": {
 			flags: "rate=10", arithmetic: results.Arithmetic{Ceilings: ceilings[3:]},
-			want: "tcp-buffer@2 100k <0.1% ← would bind first d",
+			want: "tcp-buffer@2 100k <0.1% ← binds first d",
 		},
 		"an open loop above its limit": {
 			flags: "rate=4000 clients=8", arithmetic: results.Arithmetic{Ceilings: ceilings[2:]},
-			want: "clients=8 2k 200% ← binds c tcp-buffer@2 100k 4% d",
+			want: "clients=8 2k 200% ← binds first c tcp-buffer@2 100k 4% d",
 		},
 		"the log outlasts a snapshot": {
 			flags:      join,
@@ -159,19 +159,19 @@ func TestArithmeticIsReported(t *testing.T) {
 		},
 		"far below": {
 			flags: "preset=saved/hashicorp-raft", arithmetic: results.Arithmetic{Ceilings: ceilings[1:]},
-			want: "MaxAppendEntries 1.5k ← binds b",
+			want: "MaxAppendEntries 1.5k ← binds first b",
 			gap:  "The baseline reaches only 67% of the 1.5k ops/s that MaxAppendEntries allows by arithmetic.",
 		},
 		"overloaded far below": {
 			flags: "rate=1400", arithmetic: results.Arithmetic{Ceilings: ceilings[1:2]},
 			trial: func(t *results.Trial) { t.Overloaded = true },
-			want:  "batch-count 1.5k 93% ← would bind first b",
+			want:  "batch-count 1.5k 93% ← binds first b",
 			gap:   "The baseline reaches only 67% of the 1.5k ops/s that batch-count allows by arithmetic.",
 		},
 		"a trial that was cut short shows no gap": {
 			flags: "clients=8", arithmetic: results.Arithmetic{Ceilings: ceilings[2:]},
 			trial: func(t *results.Trial) { t.Stopped = true },
-			want:  "clients=8 2k ← binds c",
+			want:  "clients=8 2k ← binds first c",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
