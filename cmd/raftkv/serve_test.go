@@ -284,6 +284,7 @@ func TestServeRejectsInvalidFlags(t *testing.T) {
 		{"srve", 2, `unknown command "srve" (did you mean serve?)`},
 		{"set k v", 2, `unknown command "set" (did you mean put?)`},
 		{"get k --json", 2, "unknown flag --json (did you mean --log-format json or --output json?)"},
+		{"serve localhost:1", 2, "localhost:1 is an address (did you mean raftkv serve --addr localhost:1?)"},
 		{"get localhost:1 k", 2, "localhost:1 is an address (did you mean raftkv get --endpoints localhost:1?)"},
 		{"cluster statsu", 2, `unknown command "statsu" (did you mean status?)`},
 	} {
