@@ -18,7 +18,7 @@ exceptions:
   peer-transport=unary: each chunk is an RPC of its own
 reasons:
   - use: {peer-transport: stream, max-message-size: 32KiB}
-    because: A stream does not wait between chunks, so a low limit costs nothing.
+    because: A stream does not wait between chunks, so they add no round trips.
   - avoid: {peer-transport: unary, max-message-size: 32KiB}
     because: The leader then waits a round trip after each chunk.
 assumes: [op, workload, clients, rate, think-time, value-size, max-message-size, chunk-size, chunking, peer-transport]
