@@ -12,7 +12,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/raftbench"
-	"raftlab/internal/testutil"
 )
 
 func TestMain(m *testing.M) {
@@ -74,7 +73,7 @@ func (r labRun) requireVerified(t *testing.T) {
 // The log is so short that a node needs a snapshot after each outage. Without PreVote, the last follower deposes the
 // leader when it returns, and spoils a random number of elections, so the load must go on for many election timeouts.
 func TestCorrectUnderFaults(t *testing.T) {
-	testutil.SkipIfShort(t)
+	skipIfShort(t)
 	const (
 		load = "--verify --link-delay 1ms --disk-delay 1ms --op mixed --keys 20 -d 16s" +
 			" --set tick=30ms --set snapshot-count=10 --set snapshot-catchup-entries=5 "
@@ -103,7 +102,7 @@ func TestCorrectUnderFaults(t *testing.T) {
 // A write waits for the fsync in progress, and then for its own. A blocking loop also applies it only after
 // further fsyncs.
 func TestAsyncStorageWritesTakesTwoFsyncsUnderLoad(t *testing.T) {
-	testutil.SkipIfShort(t)
+	skipIfShort(t)
 	const load = "--disk-delay 10ms --disk-delay-p99 0 --link-delay 500us -c 64 --keys 10 -d 500ms" +
 		" --set AsyncStorageWrites="
 	const twoFsyncs = 64 / 0.020
@@ -120,7 +119,7 @@ func TestMergedAppendsHoldSeveralEntries(t *testing.T) {
 }
 
 func TestMaxCommittedSizePerReadyLimitsThePutsPerFsync(t *testing.T) {
-	testutil.SkipIfShort(t)
+	skipIfShort(t)
 	const load = "--disk-delay 2ms --value-size 1KiB -c 32 --keys 10 -d 200ms --set MaxSizePerMsg=1KiB"
 	const onePutPerFsync = 1 / 0.002
 	assert.Less(t, simulate(t, load).metric(t, "ops/s"), 1.5*onePutPerFsync)
@@ -129,7 +128,7 @@ func TestMaxCommittedSizePerReadyLimitsThePutsPerFsync(t *testing.T) {
 
 // With one round at a time, a get first waits for half of the round in progress, on average.
 func TestInflightReadRoundsDelaysGets(t *testing.T) {
-	testutil.SkipIfShort(t)
+	skipIfShort(t)
 	const load = "--link-delay 10ms --op get --rate 1000 --keys 10 -d 1s --set inflight-read-rounds="
 	assert.InEpsilon(t, 20e6, simulate(t, load+"0").metric(t, "p50-latency-ns"), 0.1)
 	assert.InEpsilon(t, 30e6, simulate(t, load+"1").metric(t, "p50-latency-ns"), 0.1)
@@ -155,7 +154,7 @@ func TestContradictorySettingsAreRejected(t *testing.T) {
 }
 
 func TestJoin(t *testing.T) {
-	testutil.SkipIfShort(t)
+	skipIfShort(t)
 	const load = "--verify --link-delay 1ms --disk-delay 1ms --rate 200 --keys 20 -d 3s" +
 		" --set snapshot-count=50 --set snapshot-catchup-entries=5"
 	for _, behavior := range []string{"plain", behaviorEtcd} {
@@ -163,5 +162,12 @@ func TestJoin(t *testing.T) {
 		run.requireVerified(t)
 		assert.Contains(t, run.output, "4 nodes have the same state hash")
 		assert.Less(t, run.metric(t, "catch-up-s"), 1.0)
+	}
+}
+
+func skipIfShort(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("skipped with -short because it is slow")
 	}
 }

@@ -5,8 +5,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
-
-	"raftlab/internal/testutil"
 )
 
 // These tests check each mechanism of behavior=etcd by arithmetic.
@@ -16,26 +14,26 @@ const asEtcd = "--set behavior=etcd --set PreVote=true --disk-delay-p99 0 --keys
 // A write waits for the fsync in progress, for its own, and for the one that its acknowledgments have just missed. A
 // plain service applies it only after a fourth.
 func TestServerAppliesBeforeItsNextFsync(t *testing.T) {
-	testutil.SkipIfShort(t)
+	skipIfShort(t)
 	const load = "--disk-delay 2ms --link-delay 100us -c 32 -d 300ms"
 	assert.InEpsilon(t, 3*2e6, simulate(t, asEtcd+load).metric(t, "p50-latency-ns"), 0.05)
 }
 
 func TestServerAppliesNothingDuringACommit(t *testing.T) {
-	testutil.SkipIfShort(t)
+	skipIfShort(t)
 	const load = "--disk-delay 20ms --link-delay 1ms -c 1 -d 3s"
 	const writesPerCycle, cycleS = 5, 0.1 + 2*0.020
 	assert.InEpsilon(t, writesPerCycle/cycleS, simulate(t, asEtcd+load).metric(t, "ops/s"), 0.05)
 }
 
 func TestServerWritesEachValueTwice(t *testing.T) {
-	testutil.SkipIfShort(t)
+	skipIfShort(t)
 	const load = "--disk-bandwidth 1MB/s --value-size 10kB -c 32 -d 10s --set ElectionTick=100"
 	assert.InEpsilon(t, 1e6/(2*10e3), simulate(t, asEtcd+load).metric(t, "ops/s"), 0.1)
 }
 
 func TestServerRedialsAtOnce(t *testing.T) {
-	testutil.SkipIfShort(t)
+	skipIfShort(t)
 	run := simulate(t, asEtcd+"--rate 5 -d 22s", "--events", "kill follower at 0s; restart killed at 20s")
 	assert.Less(t, run.metric(t, "catch-up-s"), 0.25)
 }
@@ -43,7 +41,7 @@ func TestServerRedialsAtOnce(t *testing.T) {
 // TCP's timeout of 210 ms has doubled seven times after 26.9 s. It starts with the first put in the partition, which
 // random arrivals could delay.
 func TestServerWaitsForTCP(t *testing.T) {
-	testutil.SkipIfShort(t)
+	skipIfShort(t)
 	const load = "--link-delay 5ms --rate 10 --arrivals even -d 30s"
 	run := simulate(t, asEtcd+load, "--events", "partition follower at 0s for 22s")
 	assert.InDelta(t, 26.9-22, run.metric(t, "catch-up-s"), 0.5)
@@ -51,7 +49,7 @@ func TestServerWaitsForTCP(t *testing.T) {
 
 // The store has only 2 kB, but its history takes longer to send than the retained log lasts.
 func TestServerSendsOneSnapshotWithItsHistory(t *testing.T) {
-	testutil.SkipIfShort(t)
+	skipIfShort(t)
 	const load = "--verify --value-size 200 --link-bandwidth 80kB/s --rate 60 --arrivals even -d 11s" +
 		" --set snapshot-catchup-entries=10"
 	run := simulate(t, asEtcd+load, "--events", "kill follower at 3s; restart killed at 7s")

@@ -5,8 +5,6 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-
-	"raftlab/internal/testutil"
 )
 
 func TestMessageSizeLimit(t *testing.T) {
@@ -39,7 +37,7 @@ func TestMessageSizeLimit(t *testing.T) {
 
 // A value of eight chunks and a bit takes nine round trips of 20 ms as unary RPCs, and one on a stream.
 func TestChunksOverALink(t *testing.T) {
-	testutil.SkipIfShort(t)
+	skipIfShort(t)
 	const load = "--keys 1 -c 1 --disk-delay 0 --link-delay 10ms --value-size 256KiB --grpc-window 8MiB -d 2s " +
 		"--chunking fragment --chunk-size 32KiB "
 	assert.Greater(t, simulate(t, load).metric(t, "ops/s"), 30.0)
@@ -83,7 +81,7 @@ func TestDesignHasTheSizesOfTheTransport(t *testing.T) {
 
 // The appends are small, until a follower has fallen behind.
 func TestCatchUpStallsAtTheLimit(t *testing.T) {
-	testutil.SkipIfShort(t)
+	skipIfShort(t)
 	run := simulate(t, "--keys 100 -c 4 --link-delay 5ms --max-message-size 32KiB -d 5s --metric catch-up",
 		"--events", "kill follower at 100ms; restart killed at 1s")
 	assert.Regexp(t, `the appends to node [23] exceed max-message-size=32KiB`, run.output)

@@ -12,7 +12,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/raftbench"
-	"raftlab/internal/testutil"
 )
 
 func TestMain(m *testing.M) {
@@ -74,7 +73,7 @@ func (r labRun) requireVerified(t *testing.T) {
 // The log is so short that a node needs a snapshot after each outage. In real time it is longer, because it must
 // outlast the transfer of a snapshot on a busy machine, and the load goes on until the nodes have recovered.
 func TestCorrectUnderFaults(t *testing.T) {
-	testutil.SkipIfShort(t)
+	skipIfShort(t)
 	const (
 		load = "--verify --link-delay 1ms --disk-delay 1ms --op mixed --rate 200 --keys 20" +
 			" --set HeartbeatTimeout=300ms --set SnapshotInterval=100ms --set SnapshotThreshold=10 "
@@ -101,7 +100,7 @@ func TestCorrectUnderFaults(t *testing.T) {
 
 // Too many calls of VerifyLeader during an fsync would stop the virtual clock.
 func TestManyGetsBesidePuts(t *testing.T) {
-	testutil.SkipIfShort(t)
+	skipIfShort(t)
 	const load = "--verify --link-delay 5ms --disk-delay 20ms --op mixed --read-ratio 0.9 -c 512 --keys 1000 -d 1s"
 	simulate(t, load).requireVerified(t)
 }
@@ -134,7 +133,7 @@ func TestMaxMessageSize(t *testing.T) {
 
 // An append needs a second on this link.
 func TestTimeoutEndsSlowAppends(t *testing.T) {
-	testutil.SkipIfShort(t)
+	skipIfShort(t)
 	const load = "--disk-delay 1ms --link-bandwidth 100KB/s --value-size 100KB -c 1 --keys 1 -d 5s" +
 		" --set HeartbeatTimeout=10s --set Timeout="
 	assert.Positive(t, simulate(t, load+"2s").metric(t, "ops/s"))
@@ -167,4 +166,11 @@ func TestJoin(t *testing.T) {
 	run.requireVerified(t)
 	assert.Contains(t, run.output, "4 nodes have the same state hash")
 	assert.Less(t, run.metric(t, "catch-up-s"), 1.0)
+}
+
+func skipIfShort(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("skipped with -short because it is slow")
+	}
 }
