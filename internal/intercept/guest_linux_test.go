@@ -197,10 +197,16 @@ func forbid(name string) error {
 		return err
 	}
 	program := unix.SockFprog{Len: uint16(len(code)), Filter: (*unix.SockFilter)(unsafe.Pointer(&code[0]))}
-	_, _, errno := unix.Syscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER, unix.SECCOMP_FILTER_FLAG_TSYNC,
-		uintptr(unsafe.Pointer(&program)))
-	if errno != 0 {
-		return errno
+	for {
+		// The kernel installs nothing while a thread has another filter, as that of Check has until it has exited.
+		otherThread, _, errno := unix.Syscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER,
+			unix.SECCOMP_FILTER_FLAG_TSYNC, uintptr(unsafe.Pointer(&program)))
+		if errno != 0 {
+			return errno
+		}
+		if otherThread == 0 {
+			return nil
+		}
+		time.Sleep(time.Millisecond)
 	}
-	return nil
 }
