@@ -48,7 +48,8 @@
 //
 // After a restart, the transport still accepts proposals only from members, but can't tell a removed node
 // from a new leader. Raft's PreVote, CheckQuorum and StepDownOnRemoval keep such a node from disturbing the
-// cluster. To shut it out again, name it in one call of SetPeers, and leave it out of the next.
+// cluster. A leader that never applies its own removal can still write. To shut it out again, name it in one
+// call of SetPeers, and leave it out of the next. That takes effect once this node has acknowledged an append.
 //
 // Connections are plaintext, and anyone can pose as a peer, unless you set [Config.TLS]. Add
 // [Config.CanActAs] to tie each certificate to its node, by a DNS name or a SPIFFE ID:
