@@ -197,7 +197,7 @@ func (t *Transport) receiveChunks(snapshot *inboundSnapshot, from uint64, r *sna
 			t.log.Info("resuming snapshot transfer", "from", from, "index", snapshot.id.index, "offset", snapshot.offset)
 		})
 	}
-	if err := r.sendAck(&transportv1.SnapshotAck{Offset: snapshot.offset, AcksChunks: r.acksChunks}); err != nil {
+	if err := r.sendAck(&transportv1.SnapshotAck{Offset: snapshot.offset}); err != nil {
 		return streamError{err}
 	}
 

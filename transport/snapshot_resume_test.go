@@ -568,19 +568,3 @@ func TestSuspendRacesWithClose(t *testing.T) {
 		assert.Equal(t, 1, node.aborts)
 	}
 }
-
-// A sender of the previous release would take the acknowledgment of its first chunk for an error.
-func TestReceiverAnnouncesThatItAcknowledgesChunks(t *testing.T) {
-	c := newRawClient(t, startServer(t, 2, Config{}))
-	mustHandshake(t, c, 5)
-	message, err := proto.Marshal(defaultSnapshotMessage())
-	require.NoError(t, err)
-	stream, err := c.Snapshot(t.Context())
-	require.NoError(t, err)
-	require.NoError(t, stream.Send(&transportv1.SnapshotFrame{Offer: &transportv1.SnapshotOffer{
-		From: 1, To: 2, Epoch: 5, Message: message, WantsChunkAcks: true,
-	}}))
-	ack, err := stream.Recv()
-	require.NoError(t, err)
-	assert.True(t, ack.GetAcksChunks())
-}

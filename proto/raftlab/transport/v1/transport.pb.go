@@ -727,10 +727,7 @@ type SnapshotAck struct {
 	Offset uint64 `protobuf:"varint,1,opt,name=offset,proto3" json:"offset,omitempty"`
 	// Set when the snapshot was verified and passed to Raft, or if the receiver
 	// doesn't need it. It may arrive at any time.
-	Done bool `protobuf:"varint,2,opt,name=done,proto3" json:"done,omitempty"`
-	// Set in response to an offer with wants_chunk_acks. A sender of release
-	// 0.10.0 expects the acknowledgments only if this is set.
-	AcksChunks    bool `protobuf:"varint,3,opt,name=acks_chunks,json=acksChunks,proto3" json:"acks_chunks,omitempty"`
+	Done          bool `protobuf:"varint,2,opt,name=done,proto3" json:"done,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -775,13 +772,6 @@ func (x *SnapshotAck) GetOffset() uint64 {
 func (x *SnapshotAck) GetDone() bool {
 	if x != nil {
 		return x.Done
-	}
-	return false
-}
-
-func (x *SnapshotAck) GetAcksChunks() bool {
-	if x != nil {
-		return x.AcksChunks
 	}
 	return false
 }
@@ -850,12 +840,10 @@ const file_raftlab_transport_v1_transport_proto_rawDesc = "" +
 	"\x05epoch\x18\x05 \x01(\x04R\x05epoch\x12\x18\n" +
 	"\amessage\x18\x06 \x01(\fR\amessage\x12(\n" +
 	"\x10wants_chunk_acks\x18\a \x01(\bR\x0ewantsChunkAcks\x12\x12\n" +
-	"\x04size\x18\b \x01(\x04R\x04size\"Z\n" +
+	"\x04size\x18\b \x01(\x04R\x04size\"?\n" +
 	"\vSnapshotAck\x12\x16\n" +
 	"\x06offset\x18\x01 \x01(\x04R\x06offset\x12\x12\n" +
-	"\x04done\x18\x02 \x01(\bR\x04done\x12\x1f\n" +
-	"\vacks_chunks\x18\x03 \x01(\bR\n" +
-	"acksChunks2\xc9\x02\n" +
+	"\x04done\x18\x02 \x01(\bR\x04doneJ\x04\b\x03\x10\x042\xc9\x02\n" +
 	"\rRaftTransport\x12P\n" +
 	"\x05Hello\x12\".raftlab.transport.v1.HelloRequest\x1a#.raftlab.transport.v1.HelloResponse\x12C\n" +
 	"\x04Send\x12\x1b.raftlab.transport.v1.Frame\x1a\x1e.raftlab.transport.v1.FrameAck\x12I\n" +
