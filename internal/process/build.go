@@ -10,7 +10,7 @@ import (
 )
 
 // Version is the version of raftlab. It must match the first entry of CHANGELOG.md.
-const Version = "0.11.0"
+const Version = "0.12.0"
 
 // Module is the path of raftlab's Go module in this build, even if another module imports it.
 var Module = strings.TrimSuffix(reflect.TypeFor[Build]().PkgPath(), "/internal/process")
