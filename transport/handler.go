@@ -38,7 +38,8 @@ type Handler interface {
 	SuspectCrash(id uint64)
 
 	// ReportSnapshot reports the outcome of every MsgSnap that was passed to [Transport.Send]. Raft
-	// sends nothing else to the follower until it has this report (pitfall 16).
+	// sends nothing else to the follower until it has this report (pitfall "An unreported snapshot
+	// stalls its follower").
 	ReportSnapshot(id uint64, ok bool)
 
 	// OpenSnapshot returns the data of the snapshot that an outgoing MsgSnap describes. The

@@ -22,7 +22,8 @@ func MaxEntrySize(chunking string, maxFrameSize int) uint64 {
 // maxFrameSize must result from a limit of at least [MinReceiveLimit].
 func FittingAppendSize(maxFrameSize int) int {
 	// MaxSizePerMsg ignores the tag and the length of each entry, which add half to the smallest one
-	// (pitfall 1). The entries thus take at most three quarters of the frame, and the rest holds appendOverhead.
+	// (pitfall "MaxSizePerMsg is not a hard limit"). The entries thus take at most three quarters
+	// of the frame, and the rest holds appendOverhead.
 	return maxFrameSize / 2
 }
 

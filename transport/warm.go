@@ -8,9 +8,9 @@ import (
 	transportv1 "raftlab/proto/raftlab/transport/v1"
 )
 
-// This file keeps a leader's log lane warm (pitfall 30). TCP shrinks the congestion window of a connection
-// that has sent nothing for a retransmission timeout (RFC 5681, section 4.1), which costs the next large
-// entry several round trips.
+// This file keeps a leader's log lane warm (pitfall "An idle connection returns to slow start").
+// TCP shrinks the congestion window of a connection that has sent nothing for a retransmission
+// timeout (RFC 5681, section 4.1), which costs the next large entry several round trips.
 //
 // The filler must not reach Raft, where it could keep a stuck leader in office. It also has to be valid in
 // protocol version 3, which rejects an empty frame.

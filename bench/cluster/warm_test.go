@@ -13,7 +13,8 @@ import (
 	"raftlab/kv/client"
 )
 
-// A pause does not send the log's connection back to slow start, which would add six round trips (pitfall 30).
+// A pause does not send the log's connection back to slow start, which would add six round trips
+// (pitfall "An idle connection returns to slow start").
 func TestLargePutAfterAPause(t *testing.T) {
 	testutil.SkipIfShort(t)
 	const roundTrip, pause = 100 * time.Millisecond, 5 * time.Second

@@ -96,7 +96,8 @@ func (h peerHandler) ReportRejected(err error) {
 
 // peerSet decides which nodes are the transport's peers: the other members, and a leader that has been
 // removed. Such a leader still needs responses, because it transfers leadership only once a quorum has
-// acknowledged the change (pitfall 23). It is safe for concurrent use.
+// acknowledged the change (pitfall "StepDownOnRemoval can leave no electable node"). It is safe for
+// concurrent use.
 type peerSet struct {
 	mu             sync.Mutex
 	members        []transport.Peer

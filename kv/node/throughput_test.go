@@ -161,7 +161,8 @@ func fullAppendCases() []arithmeticCase {
 		row("two in flight", "", 2, 4, linkRoundTrip),
 		// An append is in flight until the follower has synced it.
 		row("two in flight, slow disk", fmt.Sprintf("storage=wal disk-delay=%v", fsync), 2, 4, linkRoundTrip+fsync),
-		// All clients share a proposal, whose appends leave together (pitfall 31).
+		// All clients share a proposal, whose appends leave together (pitfall "A proposal sends
+		// only one append").
 		singleFlow("one proposal, eight appends",
 			longLink+fmt.Sprintf("packing=entry append-size=%d batching=linger linger=50ms batch-count=8", entrySize),
 			flow{op: putOp(valueSize), clients: 8}, wantThroughput(8, linkRoundTrip)),

@@ -49,7 +49,8 @@ func (n *node) apply(u update) error {
 func (n *node) releaseReads(confirmed []raft.ReadState) {
 	n.reads = append(n.reads, confirmed...)
 	status := n.Status()
-	if n.appliedTerm != status.Term { // a single voter confirms reads with an outdated index: pitfall 21
+	// The index may be outdated (pitfall "A single voter confirms reads without a check").
+	if n.appliedTerm != status.Term {
 		return
 	}
 	for len(n.reads) > 0 && n.reads[0].Index <= status.Applied {

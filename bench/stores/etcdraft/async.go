@@ -17,7 +17,7 @@ import (
 //	  │                             │ snapshots
 //	  └──── MsgStorageApply ──> applyUpdates ── responses ──> the library
 //
-// The numbers of the pitfalls are those in raftlab's docs/pitfalls.md.
+// The pitfalls that the comments cite are in raftlab's docs/pitfalls.md.
 type workers struct {
 	node    *node
 	writes  *queue[task[write]]
@@ -74,7 +74,9 @@ func (w *workers) handleReady(rd *raft.Ready) error {
 			immediate = append(immediate, m)
 		}
 	}
-	if len(voteRequests) > 0 { // a candidate must not win a term that it could forget: pitfall 26
+	// A candidate must not win a term that it could forget (pitfall "A candidate can win before its
+	// term is durable").
+	if len(voteRequests) > 0 {
 		w.writes.push(task[write]{responses: voteRequests})
 	}
 	if len(rd.ReadStates) > 0 {
@@ -85,7 +87,8 @@ func (w *workers) handleReady(rd *raft.Ready) error {
 }
 
 // waitForStalledDisk silences a leader whose fsync has taken longer than an election timeout, so that its
-// followers replace it. It can apply no write, but its heartbeats would keep it in office: pitfall 29.
+// followers replace it. It can apply no write, but its heartbeats would keep it in office (pitfall
+// "A stuck leader stays the leader").
 func (w *workers) waitForStalledDisk() {
 	if save := w.saving.Load(); save != nil && time.Since(save.start) > w.node.settings.electionTimeout() {
 		<-save.done
@@ -94,7 +97,8 @@ func (w *workers) waitForStalledDisk() {
 
 // writeLog stores all waiting writes with one fsync, if raft.MustSync asks for any. The library's
 // documentation asks for one whenever there are responses, but followers would then sync twice per write,
-// because they also acknowledge the append that carries only a commit index: pitfall 7.
+// because they also acknowledge the append that carries only a commit index (pitfall "Storage
+// responses must wait for fsync").
 func (w *workers) writeLog(ctx context.Context, tasks []task[write]) error {
 	var writes []write
 	var responses []*raftpb.Message
@@ -112,8 +116,8 @@ func (w *workers) writeLog(ctx context.Context, tasks []task[write]) error {
 		return err
 	}
 
-	// A snapshot queues up behind the older entries: pitfall 8. The library holds the newer ones back
-	// until it gets the responses.
+	// A snapshot queues up behind the older entries (pitfall "A snapshot can overtake unapplied
+	// entries"). The library holds the newer ones back until it gets the responses.
 	for _, saved := range writes {
 		if !raft.IsEmptySnap(saved.snapshot) {
 			w.updates.push(task[update]{work: update{snapshot: saved.snapshot}})
@@ -123,7 +127,7 @@ func (w *workers) writeLog(ctx context.Context, tasks []task[write]) error {
 }
 
 // applyUpdates applies the waiting updates one by one. If your state machine pays for each batch, as with
-// a transaction, merge them: pitfall 2.
+// a transaction, merge them (pitfall "Small appends slow down applying").
 func (w *workers) applyUpdates(ctx context.Context, tasks []task[update]) error {
 	for _, t := range tasks {
 		if err := w.node.apply(t.work); err != nil {

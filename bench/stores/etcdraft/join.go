@@ -11,7 +11,8 @@ import (
 
 // AddLearner implements target.Joiner.
 func (n *node) AddLearner(ctx context.Context, id int, addr string) error {
-	// The library silently replaces a change with an empty entry if another may be pending: pitfall 10.
+	// The library silently replaces a change with an empty entry if another may be pending (pitfall
+	// "A rejected change becomes an empty entry").
 	for n.state.learners()[uint64(id)] != addr {
 		attempt, cancel := context.WithTimeout(ctx, n.settings.electionTimeout())
 		err := n.request(attempt, func(request []byte) error {
@@ -43,7 +44,7 @@ func (n *node) applyConfChange(entry *raftpb.Entry) error {
 	}
 
 	// A node ignores a snapshot that does not list it, so there must be one before the library knows the
-	// node: pitfall 18.
+	// node (pitfall "A snapshot that omits its recipient is ignored").
 	if err := n.takeSnapshot(entry.GetIndex()); err != nil {
 		return err
 	}

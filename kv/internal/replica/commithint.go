@@ -8,7 +8,8 @@ import (
 // In Raft, followers learn of a commit only from the leader. If the leader fails just after a
 // change of voters, the new voters may not know of the change and keep requesting votes from the
 // former voters. A former voter with a longer log rejects them, but does not campaign itself,
-// because it knows that it is no longer a voter. No node could ever be elected (pitfall 24).
+// because it knows that it is no longer a voter. No node could ever be elected (pitfall "A crash
+// after a change can prevent all elections").
 //
 // To break this deadlock, a vote rejection carries a commit hint: an index that the sender knows to
 // be committed, and the term of that entry.

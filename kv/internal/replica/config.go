@@ -107,11 +107,11 @@ type Config struct {
 }
 
 // maxApplyBytes limits the committed entries that are handed to the store at a time. It is
-// deliberately independent of AppendSize (pitfall 2).
+// deliberately independent of AppendSize (pitfall "Small appends slow down applying").
 const maxApplyBytes = 64 << 20
 
 // Raft returns the configuration for the raft package, without Storage and Logger. Some of its
-// values are deliberately not configurable (pitfalls 2 and 11).
+// values are deliberately not configurable (pitfall "CheckQuorum and PreVote are off by default").
 func (c *Config) Raft() raft.Config {
 	return raft.Config{
 		ID:                       c.ID,
@@ -134,7 +134,7 @@ func (c *Config) Raft() raft.Config {
 // electionTimeout returns the minimum time without a leader after which a follower campaigns.
 func (c *Config) electionTimeout() time.Duration { return c.Tick * time.Duration(c.ElectionTicks) }
 
-// validate rejects settings that would make Raft panic (pitfall 3).
+// validate rejects settings that would make Raft panic (pitfall "Invalid settings cause a panic").
 func (c *Config) validate() error {
 	switch {
 	case c.ElectionTicks < 2:

@@ -267,7 +267,8 @@ func (c *core) Tick() {
 
 // maybeForgetLeader forgets a leader that has been silent for two election timeouts. A voter would
 // have campaigned by then, but Raft lets a learner or a removed node keep a dead leader forever
-// (pitfall 22). Raft ignores the call unless the node follows a leader.
+// (pitfall "A learner never forgets a failed leader"). Raft ignores the call unless the node
+// follows a leader.
 func (c *core) maybeForgetLeader() {
 	if c.ticks > c.noVoteBefore+uint64(c.cfg.ElectionTicks) {
 		_ = c.rn.ForgetLeader() // can only fail with raft.ReadOnlyLeaseBased
@@ -277,7 +278,8 @@ func (c *core) maybeForgetLeader() {
 // ReportUnreachable tells Raft that messages to a peer are being dropped.
 func (c *core) ReportUnreachable(id uint64) { c.rn.ReportUnreachable(id) }
 
-// ReportSnapshot tells Raft whether a snapshot transfer succeeded (pitfall 16).
+// ReportSnapshot tells Raft whether a snapshot transfer succeeded (pitfall "An unreported snapshot
+// stalls its follower").
 func (c *core) ReportSnapshot(id uint64, ok bool) {
 	status := raft.SnapshotFinish
 	if !ok {

@@ -50,7 +50,7 @@
 //
 // # Pitfalls
 //
-// Comments cite the pitfalls of the raft package by number. They are listed in
+// Comments cite the pitfalls of the raft package by their titles. They are listed in
 // docs/pitfalls.md.
 //
 // # Tests

@@ -25,9 +25,10 @@ import (
 //   - Every other response waits for its own append and for all earlier ones, in every role, even if its
 //     append has nothing to write. That includes the leader's acknowledgment to itself, so an entry is
 //     committed only once a quorum has it on disk.
-//   - Vote requests wait in the same way (pitfall 26). A new leader's term is therefore durable, so it cannot
-//     win that term again and reuse the indexes of entries that it has lost. So is the log with which it won,
-//     which Raft counts as acknowledged.
+//   - Vote requests wait in the same way (pitfall "A candidate can win before its term is
+//     durable"). A new leader's term is therefore durable, so it cannot win that term again and
+//     reuse the indexes of entries that it has lost. So is the log with which it won, which Raft
+//     counts as acknowledged.
 //
 // The WAL gets the same appends in the same order as with any other policy. After a crash, it holds a prefix
 // of them that includes all that this node has acknowledged, like the WAL of a slow follower.

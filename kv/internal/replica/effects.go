@@ -44,7 +44,7 @@ type completedReads struct {
 
 // applyTask is an item in the apply queue. It does one of four things: apply entries, install a
 // snapshot, take a view of the store, or save the store to disk. Tasks run in order, so a snapshot
-// never overtakes older entries (pitfall 8).
+// never overtakes older entries (pitfall "A snapshot can overtake unapplied entries").
 type applyTask struct {
 	entries      []*raftpb.Entry
 	memberships  map[uint64]*kvv1.Membership // the result of each configuration change, by index

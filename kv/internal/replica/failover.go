@@ -13,8 +13,9 @@ import (
 // # Safety
 //
 // The suspicion may be wrong, because a proxy or a firewall can make a live leader look crashed.
-// Raft is safe whenever elections happen, but a lease is not (pitfall 28). The follower therefore
-// does nothing until it is no longer bound by a promise; see lease.
+// Raft is safe whenever elections happen, but a lease is not (pitfall "ForgetLeader is not enough
+// for a fast failover"). The follower therefore does nothing until it is no longer bound by a
+// promise; see lease.
 //
 // # Stability
 //

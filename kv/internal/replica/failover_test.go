@@ -209,8 +209,8 @@ func TestMinorityCannotDeposeTheLeader(t *testing.T) {
 	}
 }
 
-// A leader that looks crashed may be alive and serving lease reads (pitfall 28). Its followers wait
-// if a lease can rest on them, and only then.
+// A leader that looks crashed may be alive and serving lease reads (pitfall "ForgetLeader is not
+// enough for a fast failover"). Its followers wait if a lease can rest on them, and only then.
 func TestFailoverWaitsForLeases(t *testing.T) {
 	leaseRead := func(env *testCluster) {
 		env.nodes[0].core.ReadUnderLease(new(readResult), 0)

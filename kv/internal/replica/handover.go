@@ -9,7 +9,8 @@ import (
 )
 
 // handover makes a leader give up leadership if it holds up writes that the other nodes could get
-// done. Raft does not notice such a leader, because its heartbeats still arrive (pitfall 29).
+// done. Raft does not notice such a leader, because its heartbeats still arrive (pitfall "A stuck
+// leader stays the leader").
 //
 // # Lost time
 //

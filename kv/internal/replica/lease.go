@@ -26,7 +26,7 @@ import (
 // one that is delivered immediately because the goroutine was busy, and the second may be due right
 // after it. The lease therefore lasts for ElectionTicks-2 intervals from t, minus 10% for clock
 // drift. Raft's own lease (ReadOnlyLeaseBased) is not used, because it counts the leader's ticks,
-// which stop while the process is suspended (pitfall 13).
+// which stop while the process is suspended (pitfall "The built-in lease counts ticks").
 //
 // # Revocation
 //
@@ -41,7 +41,8 @@ import (
 // # Promises
 //
 // A promise delays the next election, so the leader waives it in every heartbeat unless a round
-// that renews the lease is in flight (pitfall 28). Three rules make that safe:
+// that renews the lease is in flight (pitfall "ForgetLeader is not enough for a fast failover").
+// Three rules make that safe:
 //
 //   - A follower promises unless the heartbeat carries the waiver.
 //   - A waiver does not end an earlier promise.

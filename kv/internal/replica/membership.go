@@ -194,7 +194,7 @@ func (c *core) proposeChange(request *raftpb.ConfChangeV2) error {
 	}
 	if m.GetEntries()[0].GetType() != raftpb.EntryConfChangeV2 {
 		// Until a new leader has applied its log, Raft silently replaces a change with an empty
-		// entry (pitfall 10).
+		// entry (pitfall "A rejected change becomes an empty entry").
 		return nil
 	}
 
@@ -207,7 +207,8 @@ func (c *core) proposeChange(request *raftpb.ConfChangeV2) error {
 }
 
 // applyConfChange passes a committed configuration change to Raft and derives the new membership.
-// It must run before Raft receives the entry's MsgStorageApplyResp (pitfall 9).
+// It must run before Raft receives the entry's MsgStorageApplyResp (pitfall "ApplyConfChange can
+// come too late").
 func (c *core) applyConfChange(e *raftpb.Entry, task *applyTask, eff *effects) {
 	var cc raftpb.ConfChangeI
 	if e.GetType() == raftpb.EntryConfChange {
@@ -277,7 +278,8 @@ func mustUnmarshal(e *raftpb.Entry, data []byte, m proto.Message) {
 
 // maybeLeaveJoint proposes to leave a joint configuration that Raft is stuck in. Raft tries to
 // leave it whenever it applies an entry, but that attempt fails during a leadership transfer, and
-// an idle cluster has no later entry to trigger another one (pitfall 32).
+// an idle cluster has no later entry to trigger another one (pitfall "A transfer can leave the
+// configuration joint").
 func (c *core) maybeLeaveJoint() {
 	if c.role != raft.StateLeader || !isJoint(c.membership) {
 		return

@@ -667,49 +667,60 @@ func TestCommitHintWhileEntryIsOverwritten(t *testing.T) {
 	}
 }
 
-// Comments cite pitfalls by number, and the section of each pitfall in docs/pitfalls.md links to the
-// files that cite it. Comparing the two catches a comment with the wrong number.
+// Comments cite pitfalls by their titles in docs/pitfalls.md. Each title must exist, and its section
+// links to exactly those files of raftkv and the transport that cite it.
 func TestPitfallCitationsMatchDocs(t *testing.T) {
-	var (
-		commentStartPattern = regexp.MustCompile(`\s*//\s*`)
-		citationPattern     = regexp.MustCompile(`\(pitfalls? [^)]*\)`)
-		numberPattern       = regexp.MustCompile(`\d+`)
-		codeLinkPattern     = regexp.MustCompile(`\]\(\.\./(\S+\.go)\)`)
-	)
 	repository := os.DirFS("../../..")
+	cited := citedPitfalls(t, repository)
+	require.NotEmpty(t, cited, "the pattern finds no citations")
 
+	text, err := fs.ReadFile(repository, "docs/pitfalls.md")
+	require.NoError(t, err)
+	codeLinkPattern := regexp.MustCompile(`\]\(\.\./(\S+\.go)\)`)
+	needsNoLink := func(file string) bool {
+		return strings.HasPrefix(file, "bench/") || strings.HasSuffix(file, "_test.go")
+	}
+	for _, section := range strings.Split(string(text), "\n### ")[1:] {
+		title, _, _ := strings.Cut(section, "\n")
+		var linked []string
+		for _, link := range codeLinkPattern.FindAllStringSubmatch(section, -1) {
+			linked = append(linked, link[1])
+		}
+		assert.ElementsMatch(t, slices.DeleteFunc(cited[title], needsNoLink), linked, "files that cite %q", title)
+		delete(cited, title)
+	}
+	assert.Empty(t, cited, "cited pitfalls that docs/pitfalls.md does not list")
+}
+
+// citedPitfalls returns the files whose comments cite each title.
+func citedPitfalls(t *testing.T, repository fs.FS) map[string][]string {
+	t.Helper()
+	var (
+		commentStartPattern = regexp.MustCompile(`\n\s*(?://|#)\s*`)
+		citationPattern     = regexp.MustCompile(`\(pitfalls?\s[^)]*\)`)
+		titlePattern        = regexp.MustCompile(`"([^"]+)"`)
+	)
 	cited := make(map[string][]string)
-	for _, pattern := range []string{"kv/node/*.go", "kv/internal/*/*.go", "transport/*.go"} {
+	for _, pattern := range []string{
+		"kv/node/*.go", "kv/internal/*/*.go", "transport/*.go",
+		"bench/cluster/*.go", "bench/stores/etcdraft/*.go", "bench/internal/experiment/experiments/*.yaml",
+	} {
 		files, err := fs.Glob(repository, pattern)
 		require.NoError(t, err)
 		for _, file := range files {
-			if strings.HasSuffix(file, "_test.go") {
-				continue
-			}
 			code, err := fs.ReadFile(repository, file)
 			require.NoError(t, err)
 			unwrapped := commentStartPattern.ReplaceAllString(string(code), " ")
 			for _, citation := range citationPattern.FindAllString(unwrapped, -1) {
-				for _, number := range numberPattern.FindAllString(citation, -1) {
-					if !slices.Contains(cited[number], file) {
-						cited[number] = append(cited[number], file)
+				titles := titlePattern.FindAllStringSubmatch(citation, -1)
+				assert.NotEmpty(t, titles, "%s: %s has no title in quotes", file, citation)
+				for _, match := range titles {
+					if title := match[1]; !slices.Contains(cited[title], file) {
+						cited[title] = append(cited[title], file)
 					}
 				}
 			}
 		}
 	}
-	require.NotEmpty(t, cited, "the pattern finds no citations")
-
-	text, err := fs.ReadFile(repository, "docs/pitfalls.md")
-	require.NoError(t, err)
-	for _, section := range strings.Split(string(text), "\n### ")[1:] {
-		number, _, _ := strings.Cut(section, ".")
-		var linked []string
-		for _, link := range codeLinkPattern.FindAllStringSubmatch(section, -1) {
-			linked = append(linked, link[1])
-		}
-		assert.ElementsMatch(t, cited[number], linked, "files that cite pitfall %s", number)
-		delete(cited, number)
-	}
-	assert.Empty(t, cited, "cited pitfalls that docs/pitfalls.md does not list")
+	return cited
 }

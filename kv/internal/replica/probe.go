@@ -13,7 +13,8 @@ import (
 //
 // Raft fills a probe like any other append, but does not record what it contained: after the first
 // acknowledgment, it sends everything that follows the acknowledged index. If the transport splits
-// the probe, that is the end of the first chunk, and all other chunks are sent twice (pitfall 27).
+// the probe, that is the end of the first chunk, and all other chunks are sent twice (pitfall "A
+// large probe is sent more than once").
 //
 // For the same reason, truncating a probe is safe and delays no retransmission. The follower sees
 // what it would see if the later chunks were lost, and Raft does not count on their arrival.
@@ -40,7 +41,7 @@ func (c *core) truncateProbe(m *raftpb.Message) {
 //
 // The follower would commit those entries. Once the snapshot is acknowledged, Raft sends everything
 // after it, but a follower ignores an append that starts below its commit index. It would then reject
-// all other appends in flight, because of the gap (pitfall 27).
+// all other appends in flight, because of the gap (pitfall "A large probe is sent more than once").
 func (c *core) emptyProbeAfterSnapshot(m *raftpb.Message) {
 	if c.snapshots.transfers[m.GetTo()].view != nil && c.isProbing(m.GetTo()) {
 		m.Entries = nil
@@ -52,7 +53,8 @@ type appendID struct{ term, index uint64 }
 
 // emptyRepeatedProbe removes all entries from the append m if they start where the last ones sent to
 // that peer did. Raft repeats a probe for each heartbeat response, even if the original is still on
-// its way, and each ReadIndex round causes such a response (pitfall 27).
+// its way, and each ReadIndex round causes such a response (pitfall "A large probe is sent more
+// than once").
 //
 // The response to an empty probe ends the probing just as well, so a lost original costs one more
 // round trip. isProbing cannot tell which appends are repetitions, because the probing may have ended

@@ -33,7 +33,7 @@ type proposalState struct {
 	failPendingTick  uint64          // tick until which a former leader waits to hear from a successor
 	deposedTick      uint64          // tick at which this node last lost leadership
 	lastProposalTick uint64          // tick of the last proposal, or of winning the election
-	scratch          []byte          // reusable encoding buffer; Raft copies proposals (pitfall 5)
+	scratch          []byte          // reusable encoding buffer; Raft copies proposals
 	maxEntrySize     uint64          // largest encoded entry that all peers accept
 }
 
@@ -103,8 +103,8 @@ func (c *core) Enqueue(writes []Write, since time.Time) {
 // proposeQueued passes queued writes to Raft, the small ones first.
 //
 // Admission control bounds the writes from their arrival to their response, so Raft needs no limit
-// of its own on uncommitted bytes (pitfall 4). Its flow control limits the appends in flight to
-// each peer, and further entries wait in the log.
+// of its own on uncommitted bytes (pitfall "MaxUncommittedEntriesSize does not bound memory"). Its
+// flow control limits the appends in flight to each peer, and further entries wait in the log.
 func (c *core) proposeQueued(eff *effects) {
 	c.proposalDueAt = time.Time{}
 	switch {
@@ -225,7 +225,8 @@ func (c *core) addPending() *pendingEntry {
 // them, it undoes those calls and returns false.
 //
 // Raft sends only one append for each MsgProp. Entries that don't fit would wait for a response, even if more
-// appends may be in flight (pitfall 31), so each append gets a MsgProp of its own.
+// appends may be in flight (pitfall "A proposal sends only one append"), so each append gets a
+// MsgProp of its own.
 func (c *core) stepProposal(entries []*raftpb.Entry) bool {
 	var err error // is the same for all parts, because it depends only on Raft's role
 	for rest := entries; len(rest) > 0; {
@@ -283,7 +284,8 @@ func (c *core) recordProposed(p *pendingEntry) {
 
 // encodeEntry returns the data of an entry that holds writes. It appends the data to buf and returns
 // the extended buffer, unless the entry consists of one write that is already encoded. Either way
-// the memory is only borrowed, which is safe because Raft copies proposals (pitfall 5).
+// the memory is only borrowed, which is safe because Raft copies proposals (pitfall "What Raft
+// copies depends on its version").
 func encodeEntry(buf []byte, elapsed int64, writes []Write) (data, extended []byte) {
 	if encoded := writes[0].Encoded; encoded != nil && len(writes) == 1 {
 		kv.AppendHeader(encoded[:0], elapsed)

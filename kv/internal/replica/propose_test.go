@@ -37,7 +37,7 @@ func TestEncodedWriteIsNotCopied(t *testing.T) {
 }
 
 // The submitter may reuse the memory of a write once it has its result, because neither the log nor
-// the store refers to it (pitfall 5).
+// the store refers to it (pitfall "What Raft copies depends on its version").
 func TestEncodedWriteIsOnlyBorrowed(t *testing.T) {
 	_, replicas := startReplicas(t, 3, nil)
 	formCluster(t, replicas)
@@ -55,7 +55,8 @@ func TestEncodedWriteIsOnlyBorrowed(t *testing.T) {
 	}
 }
 
-// All of a proposal leaves at once, in appends that are as full as Raft would make them (pitfall 31).
+// All of a proposal leaves at once, in appends that are as full as Raft would make them (pitfall "A
+// proposal sends only one append").
 func TestProposalIsSentWithoutWaiting(t *testing.T) {
 	const count = 4                                      // the appends that may be in flight
 	for valueSize := 100; valueSize < 150; valueSize++ { // from two entries per append to one

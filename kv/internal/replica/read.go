@@ -31,8 +31,9 @@ const walStallMemory = time.Minute
 // them, a read waits for 1/n of a round trip at most, and then for its own round.
 //
 // A round without a timely response is overdue. It may be lost, so it no longer counts as in flight,
-// and a retry with a new context takes its place (pitfall 12). But it may also be merely slow, like
-// every retry, so its response remains valid until all reads that it could confirm have timed out.
+// and a retry with a new context takes its place (pitfall "ReadIndex requests can be dropped or
+// answered late"). But it may also be merely slow, like every retry, so its response remains valid
+// until all reads that it could confirm have timed out.
 //
 // A read moves from waiting to rounds to confirmedBatches, and completes when the store has
 // applied its read index.
@@ -155,7 +156,7 @@ func (q *readIndexQueue) dropRounds(n int) {
 // With a single voter, Raft assumes that the leader is that voter and that its commit index is
 // current. Both assumptions can be wrong. A leader that lost its vote may not know that the voter
 // has taken over, and a restarted leader has a stale commit index until it commits an entry of its
-// own term (pitfall 21).
+// own term (pitfall "A single voter confirms reads without a check").
 func (c *core) isReadIndexUnsafe() bool {
 	voters := c.membership.GetVoters()
 	if len(voters) != 1 || isJoint(c.membership) {

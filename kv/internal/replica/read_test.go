@@ -86,7 +86,7 @@ func TestReadOnALearnerWithoutItsLeader(t *testing.T) {
 }
 
 // Raft may return a read's confirmation in the same Ready as a new term. Such a confirmation proves
-// nothing, so the read is retried (pitfall 12).
+// nothing, so the read is retried (pitfall "ReadIndex requests can be dropped or answered late").
 func TestReadResponseFromEarlierTerm(t *testing.T) {
 	env := formedCluster(t, 3)
 	n := env.nodes[1]

@@ -40,8 +40,9 @@ func (c *core) handleReady(rd raft.Ready, eff *effects) {
 	if len(voteRequests) > 0 {
 		// Raft would send these immediately, so the other nodes could elect a candidate whose own
 		// term is not durable yet. After a crash, it could win the same term again and write
-		// different entries with the same term and index (pitfall 26). Campaigning changes the
-		// hard state, so this Ready always has an append to wait for.
+		// different entries with the same term and index (pitfall "A candidate can win before its
+		// term is durable"). Campaigning changes the hard state, so this Ready always has an append
+		// to wait for.
 		eff.storageAppend.Responses = append(eff.storageAppend.Responses, voteRequests...)
 		c.postponeRetry()
 	}

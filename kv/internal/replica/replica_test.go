@@ -352,7 +352,7 @@ func TestAdmissionLimits(t *testing.T) {
 
 // If a majority loses committed writes, it can elect a leader that lacks them. A node that has
 // applied those writes rejects this leader and reports why, but follows a later leader that has
-// them (pitfall 25).
+// them (pitfall "Lost commits cause a tight loop of appends").
 func TestLeaderWithoutAppliedEntries(t *testing.T) {
 	env := formedCluster(t, 3)
 	env.nodes[0].propose(1)
@@ -386,7 +386,8 @@ func TestLeaderWithoutAppliedEntries(t *testing.T) {
 }
 
 // Raft would panic on a heartbeat whose commit index is beyond the log. The node rejects such
-// heartbeats and logs only the first (pitfalls 14 and 19).
+// heartbeats and logs only the first (pitfalls "Step trusts its input" and "A node that lost its
+// data can vote twice").
 func TestHeartbeatBeyondTheLog(t *testing.T) {
 	c := newTestCluster(t, 1, 10, 1).nodes[0].core
 	var logged bytes.Buffer

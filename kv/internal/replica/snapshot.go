@@ -17,7 +17,8 @@ import (
 //
 // A snapshot is a view of the store. Views are cheap, but can only be taken from the apply queue.
 // Snapshot therefore first returns ErrSnapshotTemporarilyUnavailable and requests a view, which is
-// ready when Raft retries (pitfall 15). Raft only receives the snapshot's metadata (pitfall 5).
+// ready when Raft retries (pitfall "Storage.Snapshot blocks the Raft goroutine"). Raft only
+// receives the snapshot's metadata.
 type snapshotStorage struct {
 	Log
 	core *core
@@ -60,7 +61,8 @@ func (s *snapshotStorage) isViewUsable() bool {
 	}
 	first, _ := s.FirstIndex()
 	// A snapshot from before the last configuration change may not list its recipient as a member,
-	// and the recipient would silently ignore it (pitfall 18).
+	// and the recipient would silently ignore it (pitfall "A snapshot that omits its recipient is
+	// ignored").
 	index := s.view.State().Index
 	return index+1 >= first && index >= s.core.confIndex
 }

@@ -143,7 +143,8 @@ func (c *core) mayCatchUp(t *pendingTransfer, match uint64) bool {
 // able to win an election: nodes that have not seen the end of the joint configuration still need
 // votes from the old configuration, and a removed node with the longest log rejects them. This node
 // therefore remains leader until a quorum knows of the change. Only when another node has taken
-// over is the change complete, and this node free to stop (pitfall 23).
+// over is the change complete, and this node free to stop (pitfall "StepDownOnRemoval can leave no
+// electable node").
 func (c *core) transferIfRemoved() {
 	if c.role != raft.StateLeader || !c.hasLostVote() || c.applied < max(c.confIndex, c.voterBarrierIndex) {
 		return

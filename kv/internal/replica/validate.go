@@ -23,7 +23,8 @@ func (c *core) validateMessage(m *raftpb.Message) bool {
 	isHeartbeat := m.GetType() == raftpb.MsgHeartbeat
 	if isHeartbeat {
 		// A leader never sends a commit index beyond the entries that this node has acknowledged.
-		// If it does, this node has lost part of its log, and Raft would panic (pitfalls 14, 19).
+		// If it does, this node has lost part of its log, and Raft would panic (pitfalls "Step
+		// trusts its input" and "A node that lost its data can vote twice").
 		if last, _ := c.log.LastIndex(); m.GetCommit() > last {
 			c.problem = problemLostEntries
 			c.rejectMessage(m, problemLostEntries, "commit", m.GetCommit(), "last", last)
@@ -61,9 +62,9 @@ func (c *core) rejectMessage(m *raftpb.Message, reason string, details ...any) {
 }
 
 // sentWatermark records the highest log index and ReadIndex round that this leader has sent in a
-// term. No correct follower can acknowledge more than that, but Raft does not check (pitfall 14).
-// It panics on the acknowledgment of a round that it never started, and stops committing if a
-// quorum acknowledges entries that do not exist.
+// term. No correct follower can acknowledge more than that, but Raft does not check (pitfall "Step
+// trusts its input"). It panics on the acknowledgment of a round that it never started, and stops
+// committing if a quorum acknowledges entries that do not exist.
 type sentWatermark struct {
 	term      uint64
 	index     uint64 // of the last entry or snapshot sent
@@ -131,8 +132,9 @@ func (s *sentWatermark) covers(m *raftpb.Message) bool {
 // power failure without fsync.
 //
 // Raft would respond to each append with its commit index, and the leader would resend the same
-// entries in a tight loop (pitfall 25). The leader's term is remembered so that its heartbeats are
-// rejected too, because this node would otherwise serve linearizable reads from its own state.
+// entries in a tight loop (pitfall "Lost commits cause a tight loop of appends"). The leader's term
+// is remembered so that its heartbeats are rejected too, because this node would otherwise serve
+// linearizable reads from its own state.
 func (c *core) detectDivergentLeader(m *raftpb.Message) bool {
 	if m.GetType() == raftpb.MsgHeartbeat {
 		return m.GetTerm() == c.divergentTerm

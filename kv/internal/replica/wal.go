@@ -14,7 +14,8 @@ import (
 
 // startAppend starts to process a MsgStorageAppend. Without a WAL, it completes immediately.
 // Otherwise the WAL goroutine first saves the snapshot, if there is one, and writes the append, so
-// that nothing is acknowledged before it is durable (pitfall 7).
+// that nothing is acknowledged before it is durable (pitfall "Storage responses must wait for
+// fsync").
 func (r *Replica) startAppend(m *raftpb.Message, snapshot *kv.View) error {
 	timing := appendTiming{issuedAt: r.core.now.Sub(r.core.startTime)}
 	if r.core.role != raft.StateLeader {

@@ -180,7 +180,7 @@ func (w *wal) validate(m *raftpb.Message) error {
 }
 
 // mustSync reports whether m has to be durable before Raft's responses to it are sent. That is the
-// case for everything except a new commit index (pitfall 7).
+// case for everything except a new commit index (pitfall "Storage responses must wait for fsync").
 func (w *wal) mustSync(m *raftpb.Message) bool {
 	hasSnapshot := m.GetSnapshot().GetMetadata().GetIndex() > 0
 	changesTermOrVote := m.Term != nil && (m.GetTerm() != w.term || m.GetVote() != w.vote)

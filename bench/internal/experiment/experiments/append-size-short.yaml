@@ -3,7 +3,8 @@
 # With inflight-messages=1, each fsync of a follower covers one append. The throughput is then the entries per
 # append divided by the time of an fsync and a round trip, until an append holds the puts of half of the clients.
 # The other half are in the fsync before it. With the default of 256, the appends in flight share an fsync,
-# so their size costs only CPU time, provided that all appends of a proposal leave at once (pitfall 31).
+# so their size costs only CPU time, provided that all appends of a proposal leave at once (pitfall
+# "A proposal sends only one append").
 #
 # The variants stand for no library; use a preset for that. They limit appends by their size, because
 # append-count needs a Raft loop that waits, whose cost would be mistaken for that of the limit.
