@@ -257,9 +257,9 @@ func TestDocumentedNamesExist(t *testing.T) {
 	}
 	// These belong to other software.
 	notMetrics := []string{
-		"election_timeout_max", "election_timeout_min", "heartbeat_interval",
+		"election_timeout_max", "election_timeout_min", "snapshot_policy",
 		"max_in_snapshot_log_to_keep", "max_payload_entries", "snapshot_max_chunk_size", "stream_append", "tcp_rmem",
-		"etcd_disk_wal_fsync_duration_seconds", "performance_multiplier", "raft_multiplier",
+		"etcd_disk_wal_fsync_duration_seconds",
 	}
 
 	var allText strings.Builder
