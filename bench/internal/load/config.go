@@ -40,17 +40,17 @@ type Config struct {
 	Arrivals string `setting:"arrivals" role:"load" needs:"rate" values:"random,even" usage:"arrival process of an open loop: random (Poisson, like many independent users) or even (understates queueing delay)"`
 	// ThinkTime is the mean pause between a response and the client's next operation. An open loop,
 	// WriteKeys and ReadBack ignore it.
-	ThinkTime time.Duration `json:",omitempty" setting:"think-time" role:"load" when:"closed-loop" max:"1m" usage:"mean of the exponentially distributed pause that each client of a closed loop makes after a response; it does not count as latency"`
+	ThinkTime time.Duration `json:",omitempty" setting:"think-time" role:"load" when:"closed-loop" max:"1m" usage:"mean time for which each client pauses after a response; the pauses are exponentially distributed, apply only to a closed loop, and do not count as latency"`
 
 	// ReadRatio is the fraction of operations that are gets.
-	ReadRatio float64 `setting:"read-ratio" role:"load" needs:"op=mixed" max:"1" usage:"fraction of operations that are gets with op=mixed, from 0 to 1; operations that none of the ratios accounts for are puts"`
+	ReadRatio float64 `setting:"read-ratio" role:"load" needs:"op=mixed" max:"1" usage:"fraction of operations that are gets with op=mixed; operations that no ratio covers are puts"`
 	// ScanRatio is the fraction of operations that are scans.
-	ScanRatio float64 `setting:"scan-ratio" role:"load" needs:"op=mixed" max:"1" usage:"fraction of operations that are scans with op=mixed, from 0 to 1"`
+	ScanRatio float64 `setting:"scan-ratio" role:"load" needs:"op=mixed" max:"1" usage:"fraction of operations that are scans with op=mixed"`
 	// InsertRatio is the fraction of operations that put a new key.
-	InsertRatio float64 `setting:"insert-ratio" role:"load" needs:"op=mixed" max:"1" usage:"fraction of operations that are inserts (puts of new keys) with op=mixed, from 0 to 1"`
+	InsertRatio float64 `setting:"insert-ratio" role:"load" needs:"op=mixed" max:"1" usage:"fraction of operations that are inserts (puts of new keys) with op=mixed"`
 	// RMWRatio is the fraction of operations that get a key and then put it. The operations that the
 	// four ratios leave are puts.
-	RMWRatio float64 `setting:"rmw-ratio" role:"load" needs:"op=mixed" max:"1" usage:"fraction of operations that are read-modify-writes (a get followed by a put of the same key) with op=mixed, from 0 to 1"`
+	RMWRatio float64 `setting:"rmw-ratio" role:"load" needs:"op=mixed" max:"1" usage:"fraction of operations that are read-modify-writes (a get followed by a put of the same key) with op=mixed"`
 	// ScanLength is the number of keys that a scan asks for.
 	ScanLength ScanLength `json:",omitzero" setting:"scan-length" role:"load" when:"scans" usage:"number of keys that each scan requests: a fixed number, or a range such as 1-100"`
 	// ScanLengthDistribution is Uniform or Zipfian. The empty string means Uniform.
@@ -73,7 +73,7 @@ type Config struct {
 	// Large gives some of the operations larger values. It requires a load that has only puts and gets.
 	Large LargeValues
 	// Compressibility is the fraction of each value that consists of zeros.
-	Compressibility float64 `setting:"value-compressibility" role:"load" max:"1" usage:"fraction of each value that compression can remove, from 0 to 1; the rest is random data"`
+	Compressibility float64 `setting:"value-compressibility" role:"load" max:"1" usage:"fraction of each value that compression can remove; the rest is random data"`
 	// TextValues clears the highest bit of each byte of a value, which makes it valid UTF-8.
 	TextValues bool `json:",omitempty"`
 	// Seed determines the operations of every client.
