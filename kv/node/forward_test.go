@@ -229,16 +229,21 @@ func startWithFakeLeader(t *testing.T, set func(*Config)) (*fakeLeader, *testNod
 // putAsync starts a put, as a unary RPC or on a stream, and returns a channel that receives its
 // error.
 func putAsync(ctx context.Context, m *testNode, onStream bool) <-chan error {
+	return putValueAsync(ctx, m, onStream, "")
+}
+
+// putValueAsync is like putAsync, for a given value.
+func putValueAsync(ctx context.Context, m *testNode, onStream bool, value string) <-chan error {
 	put := func() error {
 		if !onStream {
-			_, err := m.kv.Put(ctx, &kvv1.PutRequest{Key: []byte("k")})
+			_, err := m.kv.Put(ctx, &kvv1.PutRequest{Key: []byte("k"), Value: []byte(value)})
 			return err
 		}
 		stream, err := m.kv.Stream(ctx)
 		if err != nil {
 			return err
 		}
-		_ = stream.Send(&kvv1.StreamRequest{Operations: []*kvv1.Operation{op(1, opPut, "k", "")}})
+		_ = stream.Send(&kvv1.StreamRequest{Operations: []*kvv1.Operation{op(1, opPut, "k", value)}})
 		resp, err := stream.Recv()
 		if err != nil {
 			return err

@@ -28,6 +28,7 @@ type peerHandler struct {
 	fail   func(error) // stops the node
 
 	admitSnapshot func(*raftpb.Message) error // see capacityMonitor.admitSnapshot
+	onMessage     func(from uint64)           // see forward.Forwarder.OnMessage
 }
 
 var _ transport.Handler = peerHandler{}
@@ -50,6 +51,7 @@ func (h peerHandler) Step(_ context.Context, clusterID uint64, m *raftpb.Message
 	if h.guard.whyHeld() != "" {
 		return nil // Raft repeats what it still needs
 	}
+	h.onMessage(m.GetFrom())
 	// An empty log accepts only an append that starts at the first entry.
 	startsLog := m.GetType() == raftpb.MsgApp && m.GetIndex() == 0 && len(m.GetEntries()) > 0
 	return h.member.runInCluster(clusterID, startsLog, func() { h.Replica.Step(m) })

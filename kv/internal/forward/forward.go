@@ -55,7 +55,7 @@ type Config struct {
 	// Cluster tells the forwarder where to send requests.
 	Cluster Cluster
 	// GracePeriod is how long a deposed leader has to report the outcome of the writes that were
-	// forwarded to it.
+	// forwarded to it, and how long a stopping node waits for a leader that has fallen silent.
 	GracePeriod time.Duration
 	// IdleTimeout is how long other nodes keep a connection open that carries no RPC.
 	IdleTimeout time.Duration
@@ -73,6 +73,7 @@ type Forwarder struct {
 	conns     *connPool
 	forwarded atomic.Uint64
 	stopping  atomic.Bool
+	silence   atomic.Pointer[time.Timer] // set by Stop; cancels the calls that were in flight then
 
 	mu sync.Mutex
 	// leaderCtx is canceled one grace period after this node learns that the current leader has lost
@@ -90,11 +91,19 @@ func New(cfg Config) *Forwarder {
 	return f
 }
 
-// Stop prepares for the node's shutdown: calls are no longer retried, and those in flight have one
-// grace period to complete.
+// Stop prepares for the node's shutdown: calls are no longer retried, and those in flight are canceled
+// once the leader has been silent for a grace period; see [Forwarder.OnMessage].
 func (f *Forwarder) Stop() {
 	f.stopping.Store(true)
-	f.OnLeaderChange() // a stopped replica won't report the next change
+	f.silence.Store(f.startGracePeriod()) // a stopped replica won't report the next leader change
+}
+
+// OnMessage must be called for each Raft message from another node. A leader sends heartbeats for as
+// long as it works and has a quorum, so a stopping node goes on waiting for it, however slow a write is.
+func (f *Forwarder) OnMessage(from uint64) {
+	if silence := f.silence.Load(); silence != nil && from == f.cfg.Cluster.LeaderHint().GetLeaderId() {
+		silence.Reset(f.cfg.GracePeriod)
+	}
 }
 
 // Close closes all connections, which aborts the RPCs in flight. Later calls fail.
@@ -111,14 +120,18 @@ func (f *Forwarder) resetLeaderCtx() {
 // OnLeaderChange must be called whenever the leader changes. It gives the previous leader one grace
 // period to report the outcome of the writes that were forwarded to it, and then cancels them. A
 // leader that is frozen or partitioned would otherwise hold them until their deadlines.
-func (f *Forwarder) OnLeaderChange() {
+func (f *Forwarder) OnLeaderChange() { f.startGracePeriod() }
+
+// startGracePeriod returns the timer that cancels the calls that are now in flight.
+func (f *Forwarder) startGracePeriod() *time.Timer {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	time.AfterFunc(f.cfg.GracePeriod, f.cancelLeaderCtx)
+	timer := time.AfterFunc(f.cfg.GracePeriod, f.cancelLeaderCtx)
 	f.resetLeaderCtx()
 	close(f.changed)
 	f.changed = make(chan struct{})
 	f.changedAt = time.Now()
+	return timer
 }
 
 // leaderChanges returns the time of the last leader change, and a channel that the next one closes.
