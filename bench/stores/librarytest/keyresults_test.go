@@ -13,7 +13,6 @@ import (
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/stats"
 	"raftlab/bench/internal/study/all"
 )
 
@@ -155,20 +154,20 @@ func TestKeyResultsTable(t *testing.T) {
 			return formatChange(t, compareVariants(t, subject, r))
 		})
 	})
-	const figure = "<figure>"
-	pattern := regexp.QuoteMeta(formatKeyResults(func(string, keyResult) string { return figure }))
-	assert.Regexp(t, "^"+strings.ReplaceAll(pattern, figure, "[^|"+notApplicable+"]+")+"$", table,
+	const outcome = "<outcome>"
+	pattern := regexp.QuoteMeta(formatKeyResults(func(string, keyResult) string { return outcome }))
+	assert.Regexp(t, "^"+strings.ReplaceAll(pattern, outcome, "[^|"+notApplicable+"]+")+"$", table,
 		"the table is stale; run make accuracy")
 }
 
-// formatKeyResults returns the table. cell returns the figure of a subject to which a result applies.
+// formatKeyResults returns the table. cell returns the outcome for a subject to which a result applies.
 func formatKeyResults(cell func(subject string, r keyResult) string) string {
 	var b strings.Builder
 	b.WriteString("| Change | Metric |")
 	for _, s := range subjects {
 		fmt.Fprintf(&b, " %s |", s.heading)
 	}
-	fmt.Fprintf(&b, "\n|---|---|%s\n", strings.Repeat("--:|", len(subjects)))
+	fmt.Fprintf(&b, "\n|---|---|%s\n", strings.Repeat("---|", len(subjects)))
 	for _, r := range keyResults {
 		fmt.Fprintf(&b, "| %s | %s |", r.change, results.MetricByKey(r.metric).Name)
 		for _, s := range subjects {
@@ -200,7 +199,8 @@ func compareVariants(t *testing.T, subject string, r keyResult) *report.Report {
 	return run
 }
 
-// formatChange returns how the second variant of a run differs from its baseline.
+// formatChange returns how the second variant of a run differs from its baseline. It gives no figure, because
+// docs/results.md has those.
 func formatChange(t *testing.T, r *report.Report) string {
 	t.Helper()
 	variants := r.Run.MeasuredVariants()
@@ -216,14 +216,15 @@ func formatChange(t *testing.T, r *report.Report) string {
 		return "a follower falls behind"
 	case c.Problem != nil && c.Problem.Kind == answer.ProblemLimit:
 		return "stalls"
-	case r.Run.Design.IsAbout(results.MetricDowntime): // its length says more than its ratio
-		downtime := results.MetricByKey(results.MetricDowntime)
-		return downtime.Format(baseline.Metrics[downtime.Key].Center) + " → " +
-			downtime.Format(changed.Metrics[downtime.Key].Center)
 	}
-	require.True(t, c.HasEvidence() && !c.IsBound, "the table has no words for this: %s", phrase.Comparison(c))
-	if c.Verdict == stats.Better || c.Verdict == stats.Worse {
-		return phrase.Delta(c.Ratio)
+	require.True(t, c.HasEvidence(), "the table has no words for this: %s", phrase.Comparison(c))
+	switch {
+	case !c.Significant():
+		return string(c.Verdict)
+	case !c.Matters():
+		return "slightly " + c.Ratio.Direction()
+	case c.Ratio.Center <= 0.5 || c.Ratio.Center >= 2:
+		return "much " + c.Ratio.Direction()
 	}
-	return string(c.Verdict)
+	return c.Ratio.Direction()
 }
