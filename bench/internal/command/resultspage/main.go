@@ -1,11 +1,12 @@
 // Command resultspage writes docs/results.md and its charts from the runs that scripts/results
 // recorded. Run it with `make results-page`.
 //
-// The prose is in results.md.tmpl, which inserts the ordinary Markdown report of each run.
+// The prose is in results.md.tmpl. It takes its figures from the runs, and whatever it claims about
+// them, it claims through a method of [row] that checks it.
 //
-// The command fails unless all runs are complete and were measured on the same machine with the same
-// clean commit, and no row exceeds its bandwidth by more than 1%. It names the runs that were disturbed,
-// but still writes the page.
+// The command fails if a claim does not hold. It also fails unless all runs are complete and were measured
+// on the same machine with the same clean commit, and no row exceeds its bandwidth by more than 1%. It
+// names the runs that were disturbed, but still writes the page.
 package main
 
 import (
@@ -13,12 +14,9 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"path/filepath"
-	"slices"
 	"strings"
 	"text/template"
 
-	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/report/doc"
 	"raftlab/bench/internal/report/page"
 )
@@ -31,48 +29,64 @@ func main() {
 	out := flag.String("out", "docs", "`directory` in which to write the page and images/")
 	flag.Parse()
 	disturbed, err := writePage(*runs, *out, pageTemplate)
-	if err != nil {
-		fmt.Fprintln(os.Stderr, "resultspage:", err)
-		os.Exit(1)
-	}
-	fmt.Printf("Wrote results.md and its charts to %s\n", *out)
 	if len(disturbed) > 0 {
 		fmt.Println("These runs were disturbed. To repeat one, remove its directory and run make results again.")
 	}
 	for _, run := range disturbed {
 		fmt.Println(" ", run)
 	}
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "resultspage:", err)
+		os.Exit(1)
+	}
+	fmt.Printf("Wrote results.md and its charts to %s\n", *out)
 }
 
 // writePage executes a template with the runs in runsDir, and writes results.md and its charts to
-// outDir. It writes nothing if a run is missing or does not belong with the others. It returns a
-// description of each run that was disturbed.
+// outDir. It writes nothing if a run is missing, does not belong with the others, or contradicts the
+// text. It returns a description of each run that was disturbed.
 func writePage(runsDir, outDir, templateText string) (disturbed []string, err error) {
-	runs := &runSet{dir: runsDir}
-	var gallery doc.Gallery
+	d, err := render(runsDir, templateText)
+	if err != nil {
+		return nil, err
+	}
+	if len(d.falseClaims) > 0 {
+		return d.runs.disturbed(), fmt.Errorf("reword results.md.tmpl, which disagrees with its runs:\n  %s",
+			strings.Join(d.falseClaims, "\n  "))
+	}
+	return d.runs.disturbed(), page.SaveFiles(outDir, "results.md", d.text.String(), d.gallery.Files)
+}
+
+// draft is a page that has not been saved.
+type draft struct {
+	runs        runSet
+	text        strings.Builder
+	gallery     doc.Gallery
+	falseClaims []string
+}
+
+func render(runsDir, templateText string) (*draft, error) {
+	d := &draft{runs: runSet{dir: runsDir}}
+	d.gallery.Path = func(name string) string { return "images/results-" + name }
 	tmpl, err := template.New("results.md.tmpl").Funcs(template.FuncMap{
-		"run":     runs.load,
-		"machine": machineOf,
-		"stores":  storesOf,
-		"report":  func(r *report.Report) string { return embedReport(r, &gallery) },
+		"run":      d.load,
+		"machine":  machineOf,
+		"stores":   storesOf,
+		"claim":    d.claim,
+		"below":    func(a, factor, b float64) bool { return a < factor*b },
+		"exhibit":  d.exhibitRows,
+		"rafthttp": d.loadRafthttp,
 	}).Parse(templateText)
 	if err != nil {
 		return nil, err
 	}
-	var text strings.Builder
-	if err := tmpl.Execute(&text, nil); err != nil {
-		return nil, err
-	}
-	return runs.disturbed(), page.SaveFiles(outDir, "results.md", text.String(), gallery.Files)
+	return d, tmpl.Execute(&d.text, nil)
 }
 
-// embedReport returns the Markdown report of a run, less the titles of its sections, because the page has its own.
-// The charts of the run NAME are images/results-NAME.svg, images/results-NAME-2.svg and so on.
-func embedReport(r *report.Report, gallery *doc.Gallery) string {
-	gallery.Path = func(string) string { return "images/results-" + filepath.Base(r.Dir) }
-	d := page.Markdown(r)
-	for i := range d.Sections {
-		d.Sections[i].HideTitle = true
+// claim records a statement unless it holds. It returns "", as a template needs.
+func (d *draft) claim(statement string, holds bool) string {
+	if !holds {
+		d.falseClaims = append(d.falseClaims, statement)
 	}
-	return doc.Markdown(gallery, slices.Concat(d.Preface, doc.Blocks(d.Sections))...)
+	return ""
 }

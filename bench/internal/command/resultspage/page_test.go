@@ -11,15 +11,17 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/report"
-	"raftlab/bench/internal/report/page"
+	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/study/all"
 	"raftlab/bench/internal/testsupport/runtest"
 )
 
-const pageOfTwoRuns = `{{run "first" | report}}
-
-{{run "second" | report}}`
+const (
+	pageOfTwoRuns  = `{{(run "first").Dir}} {{(run "second").Dir}}`
+	rowsOfFirstRun = `{{$run := run "first"}}{{$memory := $run.Row "storage=memory" "In memory"}}` +
+		`{{$wal := $run.Row "storage=wal" "With a WAL"}}`
+)
 
 func readFile(t *testing.T, elements ...string) string {
 	t.Helper()
@@ -42,26 +44,73 @@ func writeRuns(t *testing.T, from, to string) string {
 }
 
 func TestWritePage(t *testing.T) {
-	runs := writeRuns(t, "^$", "")
-	out := t.TempDir()
-	_, err := writePage(runs, out, pageOfTwoRuns)
+	runs, out := writeRuns(t, "^$", ""), t.TempDir()
+	_, err := writePage(runs, out, rowsOfFirstRun+`{{$wal.Lower}}
+{{exhibit "wal" "The cost" $memory $wal}}`)
 	require.NoError(t, err)
 
-	text := readFile(t, out, "results.md")
-	ordinary := t.TempDir()
 	r, err := all.Load(filepath.Join(runs, "first"))
 	require.NoError(t, err)
-	require.NoError(t, page.SaveMarkdown(ordinary, page.Markdown(r)))
-	for line := range strings.Lines(readFile(t, ordinary, page.MarkdownFile)) {
-		if !strings.HasPrefix(line, "#") {
-			assert.Contains(t, text, strings.Replace(strings.TrimSpace(line), "charts/variants", "images/results-first", 1))
-		}
+	loss := r.Answer.Results[0].Comparisons()[0]
+	change, interval := phrase.ChangeCells(&loss)
+	text := readFile(t, out, "results.md")
+	assert.Regexp(t, "^"+strings.TrimPrefix(change, "-")+" lower\n", text)
+	assert.Regexp(t, `\n\| In memory \| [\d.]+k \| baseline \|\n\| With a WAL \| [\d.]+k \| `+
+		regexp.QuoteMeta(change+" "+interval), text)
+	assert.Contains(t, text, "![The cost](images/results-wal.svg)")
+	assert.Contains(t, text, "\n`bin/raftbench run storage ")
+	assert.Contains(t, readFile(t, out, "images", "results-wal.svg"), ">With a WAL<")
+}
+
+func TestTextMustAgreeWithItsRun(t *testing.T) {
+	runs := writeRuns(t, "^$", "")
+	for text, want := range map[string]string{
+		`{{$wal.Higher}}`:                      `first: "With a WAL" is not significantly higher`,
+		`{{$memory.Lower}}`:                    "is not significantly lower",
+		`{{$wal.Within}}`:                      "is not equivalent",
+		`{{$wal.Fails}}`:                       "is not stopped by a limit",
+		`{{$wal.NoDowntime}}`:                  "is not without downtime",
+		`{{$wal.Figure "downtime-ns"}}`:        "is not measured by downtime-ns",
+		`{{claim "it is so" (below 2 1.5 1)}}`: "it is so",
+		`{{$run.Row "clients=16" ""}}`:         "has 2 variants",
+		`{{$run.Row "clients=17" ""}}`:         "has 0 variants",
+		`{{exhibit "a" "A" $wal}}`:             `lacks the baseline of "With a WAL"`,
+
+		`{{exhibit "a" "A" $memory $wal $wal $wal $wal $wal $wal}}`: "has 7 rows, but the limit is 6",
+	} {
+		out := t.TempDir()
+		_, err := writePage(runs, out, rowsOfFirstRun+text)
+		require.ErrorContains(t, err, want, text)
+		assert.NoFileExists(t, filepath.Join(out, "results.md"))
 	}
-	assert.NotRegexp(t, `(?m)^##? `, text, "the template has the titles")
-	assert.Contains(t, text, "`bin/raftbench run storage ")
-	for _, image := range []string{"results-first.svg", "results-second.svg"} {
-		assert.Equal(t, readFile(t, ordinary, "charts", "variants.svg"), readFile(t, out, "images", image))
-	}
+}
+
+// writeRafthttp saves an output of the Go benchmark, in which our transport has lost some rounds of one load.
+func writeRafthttp(t *testing.T, dir, commit string) {
+	t.Helper()
+	output := "commit: " + commit + `
+BenchmarkRafthttp/size=256B/in-flight=1-2   45  9000 entries/s  1.1 ratio  0.9 ratio-p25  1.2 ratio-p75
+BenchmarkRafthttp/size=1MiB/in-flight=8-2   45  1500 entries/s  1.6 ratio  1.5 ratio-p25  1.7 ratio-p75
+PASS
+`
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "rafthttp.txt"), []byte(output), 0o600))
+}
+
+func TestRafthttp(t *testing.T) {
+	const text = rowsOfFirstRun + `{{with rafthttp "A"}}{{.Lowest}} {{.Highest}} {{.IsAhead}} {{.Exhibit}}{{end}}`
+	runs := writeRuns(t, "^$", "")
+	writeRafthttp(t, runs, "0123456789ab")
+	_, err := render(runs, text)
+	require.ErrorContains(t, err, "measured commit 0123456789ab")
+
+	r, err := all.Load(filepath.Join(runs, "first"))
+	require.NoError(t, err)
+	writeRafthttp(t, runs, r.Run.Environment.Commit)
+	d, err := render(runs, text)
+	require.NoError(t, err)
+	assert.Regexp(t, "^1.1x 1.6x false ", d.text.String())
+	assert.Contains(t, d.text.String(), "| 1MiB, 8 in flight | 1.5k | 1.6x |\n")
+	assert.Contains(t, d.text.String(), "-benchtime 45x`")
 }
 
 func TestRunsMustBelongTogether(t *testing.T) {

@@ -9,9 +9,11 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/command/resolve"
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/results/request"
 	"raftlab/bench/internal/testsupport/fakestore"
 	"raftlab/bench/internal/testsupport/runtest"
 	"raftlab/bench/internal/testsupport/studytest"
@@ -25,7 +27,7 @@ import (
 func targetsOf(t *testing.T, run string) *driver.Registry {
 	t.Helper()
 	targets := experiment.NewRegistry()
-	if run != "stores" {
+	if run != "stores" && run != "etcd-server" {
 		require.NoError(t, targets.AddSystem(hashicorp.System()))
 		require.NoError(t, targets.AddSystem(etcdraft.System()))
 		return targets
@@ -44,10 +46,16 @@ func targetsOf(t *testing.T, run string) *driver.Registry {
 // experimentOf returns the experiment of a run of scripts/results.
 func experimentOf(t *testing.T, script, run string) *experiment.Experiment {
 	t.Helper()
-	command := regexp.MustCompile(`(?m)^(measure|simulate|record) ` + run + `( |$)`).FindStringSubmatch(script)
+	pattern := regexp.MustCompile(`(?m)^(measure|simulate|record) ` + run + `( [^#\n]*|$)`)
+	command := pattern.FindStringSubmatch(strings.ReplaceAll(script, "\\\n", ""))
 	require.NotNil(t, command, "scripts/results does not record %s", run)
-	if command[1] == "record" {
+	switch {
+	case strings.Contains(command[2], ".yaml"):
 		e, err := experiment.Load("../../../stores/"+run+".yaml", targetsOf(t, run))
+		require.NoError(t, err)
+		return e
+	case command[1] == "record":
+		e, _, err := resolve.Request(requestOf(command[2]), targetsOf(t, run))
 		require.NoError(t, err)
 		return e
 	}
@@ -59,11 +67,29 @@ func experimentOf(t *testing.T, script, run string) *experiment.Experiment {
 	return e
 }
 
-// A change to an experiment must not break the page, which would show only after all measurements.
+// requestOf returns the presets and the settings of a command line.
+func requestOf(command string) request.Request {
+	var req request.Request
+	for _, flag := range regexp.MustCompile(` -+([a-z0-9-]+) ([^- ]\S*)`).FindAllStringSubmatch(command, -1) {
+		switch name, values := flag[1], strings.Split(flag[2], ","); name {
+		case "repetitions", "d":
+		case "preset":
+			req.Presets = append(req.Presets, request.Preset{Name: values[0]})
+		case "c":
+			req = req.WithOption("clients", values...)
+		default:
+			req = req.WithOption(name, values...)
+		}
+	}
+	return req
+}
+
+// A change to an experiment must not break the page, which would show only after all measurements. The figures
+// are random here, so the claims need not hold.
 func TestResultsPageMatchesExperiments(t *testing.T) {
 	testutil.SkipIfShort(t)
 	script := readFile(t, "../../../../scripts/results")
-	runs, out := t.TempDir(), t.TempDir()
+	runs := t.TempDir()
 	for _, match := range regexp.MustCompile(`run "([a-z-]+)"`).FindAllStringSubmatch(pageTemplate, -1) {
 		name := match[1]
 		simulated := studytest.Simulate(t, experimentOf(t, script, name), 1)
@@ -76,24 +102,18 @@ func TestResultsPageMatchesExperiments(t *testing.T) {
 		}
 		runtest.Save(t, filepath.Join(runs, name), run)
 	}
-	_, err := writePage(runs, out, pageTemplate)
+	writeRafthttp(t, runs, runtest.Quick().Environment.Commit)
+	d, err := render(runs, pageTemplate)
 	require.NoError(t, err)
 
-	page := readFile(t, out, "results.md")
-	assert.Regexp(t, "^<!-- Generated", page)
-	assert.NotRegexp(t, `are shown|more (result|group)|has the result of each`, page, "nothing is cut off")
-	sections := strings.Split(page, "\n## ")[2:] // after "Reading the tables"
+	// The published page is from this template.
+	headings := regexp.MustCompile(`(?m)^#+ .*|images/.*\.svg`)
+	assert.Equal(t, headings.FindAllString(d.text.String(), -1),
+		headings.FindAllString(readFile(t, "../../../../docs/results.md"), -1))
+	sections := strings.Split(d.text.String(), "\n### ")[1:]
 	require.NotEmpty(t, sections)
 	for _, section := range sections {
 		title, _, _ := strings.Cut(section, "\n")
-		assert.Contains(t, section, "- Reproduce with: `raftbench run ", title)
+		assert.Regexp(t, "\n`(raftbench run|go test)", section, title)
 	}
-	for _, image := range regexp.MustCompile(`\]\((images/.+?)\)`).FindAllStringSubmatch(page, -1) {
-		assert.FileExists(t, filepath.Join(out, image[1]))
-	}
-
-	// docs/tuning.md shows these two.
-	assert.Contains(t, readFile(t, out, "images", "results-chunk-size.svg"), ">peer-transport=unary<")
-	assert.Contains(t, readFile(t, out, "images", "results-chunk-size-2.svg"), ">codec=zero-copy<")
-	assert.Contains(t, readFile(t, out, "images", "results-chunk-size-2.svg"), "link-delay=0s")
 }
