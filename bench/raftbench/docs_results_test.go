@@ -1,6 +1,7 @@
 package raftbench
 
 import (
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -44,4 +45,34 @@ func TestKeyResults(t *testing.T) {
 			require.Contains(t, strings.Join(strings.Fields(string(out)), " "), tt.advice)
 		})
 	}
+}
+
+// The README repeats a figure only as a link to the section of the results that has it.
+func TestReadmeQuotesResults(t *testing.T) {
+	sections := map[string]string{}
+	for _, section := range strings.Split(readDocument(t, "docs/results.md"), "\n### ")[1:] {
+		sections[anchors("### " + section)[0]] = strings.Join(strings.Fields(section), " ")
+	}
+	_, text, _ := strings.Cut(readDocument(t, "README.md"), "\n## Key results\n")
+	text, _, _ = strings.Cut(text, "\n## ")
+	quotePattern := regexp.MustCompile(`\[(\d[^]]*)\]\(docs/results\.md#([\w-]+)\)`)
+	quotes := quotePattern.FindAllStringSubmatch(strings.Join(strings.Fields(text), " "), -1)
+	require.NotEmpty(t, quotes)
+	for _, quote := range quotes {
+		assert.Contains(t, sections[quote[2]], " "+quote[1], "docs/results.md#%s", quote[2])
+	}
+	assert.NotRegexp(t, `\d(%|x)`, quotePattern.ReplaceAllString(text, ""))
+}
+
+// CONTRIBUTING.md sets these limits.
+func TestManualIsShort(t *testing.T) {
+	countWords := func(path string) int { return len(strings.Fields(readDocument(t, path))) }
+	total := 0
+	for _, path := range documents(t) {
+		if strings.HasPrefix(path, "docs/") {
+			total += countWords(path)
+		}
+	}
+	assert.LessOrEqual(t, total, 25_000)
+	assert.LessOrEqual(t, countWords("docs/results.md"), 4000)
 }

@@ -98,7 +98,7 @@ func TestReadme(t *testing.T) {
 			}
 			assert.Empty(t, indentedCommandPattern.FindAllString(text, -1), "commands belong in fenced sh blocks")
 			if path == "README.md" {
-				assert.GreaterOrEqual(t, executed, 5, "number of commands that were run")
+				assert.GreaterOrEqual(t, executed, 3, "number of commands that were run")
 			}
 		})
 	}

@@ -93,8 +93,9 @@ func TestDocumentsShowRequiredUses(t *testing.T) {
 	for path, patterns := range map[string][]string{
 		"README.md": {
 			`^bin/raftbench run .*-d 10s`, `^bin/raftbench run .*--chunk-size \w+,\w+`,
-			`^bin/raftbench run --topology simulated `, `^go test .*-bench Cluster`,
+			`^go test .*-bench Cluster`,
 		},
+		"docs/tuning.md": {`^bin/raftbench run --topology simulated `},
 		"docs/operating.md": {
 			`^bin/raftkv serve --id 3 `, `^bin/raftkv cluster init`, `^bin/raftkv put `, `^bin/raftkv get `,
 		},
