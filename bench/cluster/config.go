@@ -43,7 +43,7 @@ type Hardware = host.Hardware
 // Config describes a cluster. The zero value describes three nodes in this process.
 type Config struct {
 	// Topology determines where the nodes run. The default is [InProcess].
-	Topology string `setting:"topology" role:"scenario" values:"in-process,multi-process,simulated,kubernetes,external" evidence:"always" usage:"whether the nodes run in the load generator's process (in-process), in a process each (multi-process), in virtual time (simulated), in pods (kubernetes), or in an existing cluster (external). Simulated nodes have their own cores, and --endpoints gives the addresses of an existing cluster"`
+	Topology string `setting:"topology" role:"scenario" values:"in-process,multi-process,simulated,kubernetes,external" evidence:"always" usage:"where the nodes run. in-process: in the process of the load generator; multi-process: each in a child process; simulated: in virtual time, where each node has its own cores; kubernetes: in Kubernetes pods; external: in an existing cluster, whose addresses are given with --endpoints"`
 	// Nodes is the number of nodes. The default is 3.
 	Nodes int `setting:"nodes" role:"guarantee" when:"managed-cluster" min:"1" max:"9" evidence:"always" usage:"number of nodes in the cluster"`
 	// Hardware is what all nodes run on, whatever their code is. The zero value emulates nothing.

@@ -5,6 +5,7 @@ import (
 	"os"
 	"reflect"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -105,6 +106,9 @@ func formatReference(t *testing.T) string {
 			for _, s := range setting.List(config) {
 				if s.IsIdentity == section.isIdentity {
 					require.NotEmpty(t, s.Usage, "setting %s has no description", s.Name)
+					if text, ok := nodeDefaults[s.Name]; ok && config == &defaults.Cluster.Hardware {
+						s.Usage += derivedDefault + text + ")"
+					}
 					defaultValue := referenceDefault(s, &plain.Measure)
 					b.WriteString(formatReferenceRow(withTargets(s, targets), tagOf(config, s.Name), defaultValue))
 				}
@@ -148,15 +152,21 @@ var (
 	zeroPattern     = regexp.MustCompile(` \(0: [^)]*\)`)
 )
 
+// explainedInFull are the settings whose values cannot be understood from their names.
+var explainedInFull = []string{"topology", "batching", "chunking"}
+
 // summarize returns the first sentence of a description, and what it says about the value 0.
-func summarize(usage string) string {
-	usage, _, _ = strings.Cut(usage, derivedDefault)
+func summarize(s setting.Setting) string {
+	usage, _, _ := strings.Cut(s.Usage, derivedDefault)
+	if slices.Contains(explainedInFull, s.Name) {
+		return strings.ToUpper(usage[:1]) + usage[1:]
+	}
 	sentence := sentencePattern.FindStringSubmatch(zeroPattern.ReplaceAllString(usage, ""))[1]
 	return strings.ToUpper(sentence[:1]) + sentence[1:] + zeroPattern.FindString(usage)
 }
 
 func formatReferenceRow(s setting.Setting, tag reflect.StructTag, defaultValue string) string {
-	sentences := []string{markUpCode(summarize(s.Usage))}
+	sentences := []string{markUpCode(summarize(s))}
 	if s.Source != "" {
 		sentences = append(sentences, "Maps to "+markUpCode(s.Source))
 	}
