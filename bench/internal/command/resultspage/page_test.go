@@ -45,7 +45,7 @@ func writeRuns(t *testing.T, from, to string) string {
 
 func TestWritePage(t *testing.T) {
 	runs, out := writeRuns(t, "^$", ""), t.TempDir()
-	_, err := writePage(runs, out, rowsOfFirstRun+`{{$wal.Lower}}
+	_, err := writePage(runs, out, rowsOfFirstRun+`{{$wal.Lower}} {{$wal.Than}}
 {{exhibit "wal" "The cost" $memory $wal}}`)
 	require.NoError(t, err)
 
@@ -54,7 +54,7 @@ func TestWritePage(t *testing.T) {
 	loss := r.Answer.Results[0].Comparisons()[0]
 	change, interval := phrase.ChangeCells(&loss)
 	text := readFile(t, out, "results.md")
-	assert.Regexp(t, "^"+strings.TrimPrefix(change, "-")+" lower\n", text)
+	assert.Regexp(t, "^"+strings.TrimPrefix(change, "-")+" lower than\n", text)
 	assert.Regexp(t, `\n\| In memory \| [\d.]+k \| baseline \|\n\| With a WAL \| [\d.]+k \| `+
 		regexp.QuoteMeta(change+" "+interval), text)
 	assert.Contains(t, text, "![The cost](images/results-wal.svg)")
@@ -102,6 +102,11 @@ func TestRafthttp(t *testing.T) {
 	writeRafthttp(t, runs, "0123456789ab")
 	_, err := render(runs, text)
 	require.ErrorContains(t, err, "measured commit 0123456789ab")
+
+	partial := strings.Replace(readFile(t, runs, "rafthttp.txt"), "PASS", "FAIL", 1)
+	require.NoError(t, os.WriteFile(filepath.Join(runs, "rafthttp.txt"), []byte(partial), 0o600))
+	_, err = render(runs, text)
+	require.ErrorContains(t, err, "did not pass")
 
 	r, err := all.Load(filepath.Join(runs, "first"))
 	require.NoError(t, err)

@@ -29,7 +29,11 @@ func (d *draft) loadRafthttp(title string) (rafthttpResult, error) {
 		return rafthttpResult{}, fmt.Errorf("%w; record it with make results", err)
 	}
 
-	e := exhibit{name: "rafthttp", title: title, headings: []string{"Load", "entries/s", "Ratio"}}
+	if !bytes.Contains(output, []byte("\nPASS\n")) {
+		return rafthttpResult{}, fmt.Errorf("%s is from a benchmark that did not pass; run make results again", path)
+	}
+
+	e := exhibit{name: "rafthttp", title: title, headings: []string{"Load", "Our entries/s", "Ratio"}}
 	var lowest, highest, axisEnd float64
 	result := rafthttpResult{IsAhead: true}
 	for reader := benchfmt.NewReader(bytes.NewReader(output), path); reader.Scan(); {
@@ -59,9 +63,7 @@ func (d *draft) loadRafthttp(title string) (rafthttpResult, error) {
 		e.commands = []string{fmt.Sprintf("go test -C bench/stores/servers -run '^$' -bench Rafthttp -benchtime %dx",
 			line.Iters)}
 	}
-	if len(e.rows) == 0 {
-		return rafthttpResult{}, fmt.Errorf("%s has no result", path)
-	}
+	result.IsAhead = result.IsAhead && len(e.rows) > 0
 
 	e.chart.X = chart.Linear(axisEnd).Labeled("multiple of rafthttp's rate, with quartiles", humanize.Factor)
 	result.Lowest, result.Highest = humanize.Factor(lowest), humanize.Factor(highest)

@@ -95,6 +95,12 @@ func (r *row) differs(direction string, holds bool) string {
 	return relation
 }
 
+// Than returns the "than" or "as" that must follow the words of Higher.
+func (r *row) Than() string {
+	_, conjunction := phrase.Relation(r.comparison)
+	return conjunction
+}
+
 // Within returns words such as "within 3%", and claims that the row is equivalent to its baseline.
 func (r *row) Within() string {
 	r.claim("equivalent", r.comparison.Ratio.Equivalent())
