@@ -141,7 +141,7 @@ func (w *splitWatcher) check(r *run) {
 	if id := r.member.ClusterID(); id != 0 && !slices.Contains(w.clusters, id) {
 		w.clusters = append(w.clusters, id)
 		w.counts.formed++
-		for _, host := range r.join {
+		for _, host := range w.founderOf(r).join {
 			w.requireNotExpected(w.runs[host], id)
 		}
 	}
@@ -157,6 +157,17 @@ func (w *splitWatcher) check(r *run) {
 		w.counts.served++
 		w.checkFirstService(r, state)
 	}
+}
+
+// founderOf returns a node whose join has formed the new cluster of r. r itself may have joined that cluster since
+// the last poll, but only through its first leader.
+func (w *splitWatcher) founderOf(r *run) *run {
+	for _, other := range w.runs {
+		if other.isRunning() && other.member.ClusterID() == r.member.ClusterID() && other.member.IsLeader() {
+			return other
+		}
+	}
+	return r
 }
 
 func (w *splitWatcher) checkFirstService(r *run, state *watchedRun) {
