@@ -209,7 +209,9 @@ func (r *Measurement) missesSizeMix() bool {
 	const maxSizeFactor = 1.25
 	c := &r.Plan.Config
 	offered := float64(r.Operations + r.Errors + r.Unfinished + r.Backlog)
-	keptUp := c.isOpenLoop() && RateTolerance*r.operationsDone() >= offered
+	// An overloaded target can match the count of a window, if the values of its queue happen to be small.
+	fellBehind := r.Overloaded || r.Backlog > 0
+	keptUp := c.isOpenLoop() && !fellBehind && RateTolerance*r.operationsDone() >= offered
 	if keptUp || c.SizeCount() == 1 || c.ScanRatio > 0 { // the bytes of a scan do not follow the shares
 		return false
 	}

@@ -72,7 +72,8 @@ var throughputLine = regexp.MustCompile(`Throughput ([\d.]+) ops/s, .*? \(([\d,.
 //   - A rate whose writes exceed the link is never sustained.
 //   - Its throughput is the count and the time beside it, and the sum of that of its types.
 func TestLawOfDelivery(t *testing.T) {
-	fixed := testutil.SeedsFrom(0, 6)
+	// With the last one, an overloaded cluster serves as many operations as are due, but only smaller ones.
+	fixed := append(testutil.SeedsFrom(0, 6), 351927141)
 	if testing.Short() {
 		t.Log("skipped most seeds with -short")
 		fixed = fixed[1:2] // the cheapest
