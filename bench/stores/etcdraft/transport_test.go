@@ -10,7 +10,7 @@ import (
 func TestMessageSizeLimit(t *testing.T) {
 	const (
 		manyPuts  = "--keys 10 --disk-delay 1ms -c 512 -d 50ms --max-message-size 32KiB "
-		largePuts = "--keys 1 --disk-delay 20ms -c 1 -d 50ms --value-size 4MiB "
+		largePuts = "--keys 1 --disk-delay 20ms --disk-delay-p99 0 -c 1 -d 50ms --value-size 4MiB "
 	)
 	for settings, stall := range map[string]string{
 		manyPuts + "--set MaxSizePerMsg=16KiB":    "",
