@@ -79,9 +79,13 @@ func (cfg Config) divert(socket, peer int, to netip.AddrPort) error {
 	}
 	gateAddr := gate.Addr().(*net.TCPAddr)
 	var sockaddr unix.Sockaddr = &unix.SockaddrInet4{Addr: [4]byte(gateAddr.IP.To4()), Port: gateAddr.Port}
+	var anyPort unix.Sockaddr = &unix.SockaddrInet4{}
 	if to.Addr().Is4In6() {
 		sockaddr = &unix.SockaddrInet6{Addr: [16]byte(gateAddr.IP.To16()), Port: gateAddr.Port}
+		anyPort = &unix.SockaddrInet6{}
 	}
+	// connect would choose a port that other connections may share, and watchAttempt would then never find it free.
+	_ = unix.Bind(socket, anyPort) // it fails if the socket has a port already
 
 	isBlocking := flags&unix.O_NONBLOCK == 0
 	_ = unix.SetNonblock(socket, true) // it works as F_GETFL did

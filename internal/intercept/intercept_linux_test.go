@@ -22,6 +22,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"raftlab/internal/host"
+	"raftlab/internal/testutil"
 	"raftlab/internal/shaper"
 )
 
@@ -402,8 +403,17 @@ func TestAConnectFailsIfItCannotBeInspected(t *testing.T) {
 func TestAnAbandonedAttemptLeavesNothing(t *testing.T) {
 	l := newLab(t, host.Hardware{})
 	l.setFaults(host.Faults{Partition: true})
+	// Linux lets connections to different addresses share a port, so some attempt would meet one of these.
+	for range 10 {
+		other := testutil.Listen(t).Addr().String()
+		for range 100 {
+			require.NoError(t, testutil.Connect(t, other).(*net.TCPConn).SetLinger(0))
+		}
+	}
 	before := openSockets(t)
-	assert.Contains(t, l.do("dial-briefly "+l.addr), "timeout")
+	for range 30 {
+		assert.Contains(t, l.do("dial-briefly "+l.addr), "timeout")
+	}
 	assert.Eventually(t, func() bool { return isSubset(openSockets(t), before) }, patience, ms)
 }
 
