@@ -22,8 +22,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"raftlab/internal/host"
-	"raftlab/internal/testutil"
 	"raftlab/internal/shaper"
+	"raftlab/internal/testutil"
 )
 
 // A busy machine can only make things take longer, so the tests have lower bounds on time, and count the rest.
