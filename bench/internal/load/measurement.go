@@ -2,6 +2,7 @@ package load
 
 import (
 	"encoding/json"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -210,14 +211,23 @@ func (r *Measurement) missesSizeMix() bool {
 	c := &r.Plan.Config
 	offered := float64(r.Operations + r.Errors + r.Unfinished + r.Backlog)
 	// An overloaded target can match the count of a window, if the values of its queue happen to be small.
-	fellBehind := r.Overloaded || r.Backlog > 0
-	keptUp := c.isOpenLoop() && !fellBehind && RateTolerance*r.operationsDone() >= offered
+	keptUp := c.isOpenLoop() && RateTolerance*r.operationsDone() >= offered && r.someClassKeptUp()
 	if keptUp || c.SizeCount() == 1 || c.ScanRatio > 0 { // the bytes of a scan do not follow the shares
 		return false
 	}
 	expected := r.operationsDone() * (1 + c.RMWRatio) * c.MeanValueSize()
 	bytes := float64(r.ValueBytes) + r.EdgeBytes
 	return bytes > maxSizeFactor*expected || expected > maxSizeFactor*bytes
+}
+
+// someClassKeptUp reports whether an open loop has a class that was not overloaded. If that one overtakes the
+// others, no window would have the mix of the load.
+func (r *Measurement) someClassKeptUp() bool {
+	rates := newNominalLoad(&r.Plan.Config).rates
+	return slices.ContainsFunc(AllClasses, func(class Class) bool {
+		_, fellBehind := r.Overloads[class]
+		return rates[class] > 0 && !fellBehind
+	})
 }
 
 // SufficientWindow estimates the length of a window that would not have ThroughputUnknown. The
