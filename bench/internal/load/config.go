@@ -43,14 +43,14 @@ type Config struct {
 	ThinkTime time.Duration `json:",omitempty" setting:"think-time" role:"load" when:"closed-loop" max:"1m" usage:"mean time for which each client pauses after a response; the pauses are exponentially distributed, apply only to a closed loop, and do not count as latency"`
 
 	// ReadRatio is the fraction of operations that are gets.
-	ReadRatio float64 `setting:"read-ratio" role:"load" needs:"op=mixed" max:"1" usage:"fraction of operations that are gets with op=mixed; operations that no ratio covers are puts"`
+	ReadRatio float64 `setting:"read-ratio" role:"load" needs:"op=mixed" max:"1" usage:"fraction of operations that are gets with op=mixed, from 0 to 1; operations that no ratio covers are puts"`
 	// ScanRatio is the fraction of operations that are scans.
-	ScanRatio float64 `setting:"scan-ratio" role:"load" needs:"op=mixed" max:"1" usage:"fraction of operations that are scans with op=mixed"`
+	ScanRatio float64 `setting:"scan-ratio" role:"load" needs:"op=mixed" max:"1" usage:"fraction of operations that are scans with op=mixed, from 0 to 1"`
 	// InsertRatio is the fraction of operations that put a new key.
-	InsertRatio float64 `setting:"insert-ratio" role:"load" needs:"op=mixed" max:"1" usage:"fraction of operations that are inserts (puts of new keys) with op=mixed"`
+	InsertRatio float64 `setting:"insert-ratio" role:"load" needs:"op=mixed" max:"1" usage:"fraction of operations that are inserts (puts of new keys) with op=mixed, from 0 to 1"`
 	// RMWRatio is the fraction of operations that get a key and then put it. The operations that the
 	// four ratios leave are puts.
-	RMWRatio float64 `setting:"rmw-ratio" role:"load" needs:"op=mixed" max:"1" usage:"fraction of operations that are read-modify-writes (a get followed by a put of the same key) with op=mixed"`
+	RMWRatio float64 `setting:"rmw-ratio" role:"load" needs:"op=mixed" max:"1" usage:"fraction of operations that are read-modify-writes (a get followed by a put of the same key) with op=mixed, from 0 to 1"`
 	// ScanLength is the number of keys that a scan asks for.
 	ScanLength ScanLength `json:",omitzero" setting:"scan-length" role:"load" when:"scans" usage:"number of keys that each scan requests: a fixed number, or a range such as 1-100"`
 	// ScanLengthDistribution is Uniform or Zipfian. The empty string means Uniform.
@@ -73,7 +73,7 @@ type Config struct {
 	// Large gives some of the operations larger values. It requires a load that has only puts and gets.
 	Large LargeValues
 	// Compressibility is the fraction of each value that consists of zeros.
-	Compressibility float64 `setting:"value-compressibility" role:"load" max:"1" usage:"fraction of each value that compression can remove; the rest is random data"`
+	Compressibility float64 `setting:"value-compressibility" role:"load" max:"1" usage:"fraction of each value that compression can remove, from 0 to 1; the rest is random data"`
 	// TextValues clears the highest bit of each byte of a value, which makes it valid UTF-8.
 	TextValues bool `json:",omitempty"`
 	// Seed determines the operations of every client.
